@@ -350,7 +350,7 @@ enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partit
         produce->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
         return PRODUCE_DONE;
     }
-    if (producers_decide_from(log_producers(p->log), mirrored_own_start(p), &batch).duplicate) {
+    if (partition_match(p, &batch).standing == STANDING_DUPLICATE) {
         return partition_produce(p, produce); /* the original was accepted and applied */
     }
     batch.base_offset = log_end(p->log);

@@ -7,6 +7,8 @@ chronik_layer(replica
     mirrored.c
     partition.c
     partition_produce.c
+    refusals.c
+    sequence_rule.c
     replicas.c
     scan.c
     kept_logs.c

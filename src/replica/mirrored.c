@@ -153,6 +153,7 @@ static int mirrored_write(struct partition *p, struct bytes batches, enum append
                                  .mode = mode,
                                  .leader_epoch = p->leader_epoch,
                                  .urgent = mode == APPEND_ASSIGN,
+                                 .is_foreign = true,
                                  .log_append_ms = -1 };
     int error = log_append(p->log, &append);
     if (error == 0) {

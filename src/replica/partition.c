@@ -177,6 +177,7 @@ static void begin_epoch(struct partition *p)
         p->high_watermark = min_i64(p->high_watermark, log_end(p->log)); /* a cut inside a batch */
         log_begin_epoch(p->log, p->leader_epoch);
         p->epoch_start = log_end(p->log);
+        p->epoch_start_ns = loop_now_ns(p->replicas->loop);
     }
 }
 

@@ -9,6 +9,7 @@
  * acknowledged when, and only when, the original is (rule 11). */
 #include <chronik/meta/features.h>
 #include <chronik/replica/mirrored.h>
+#include <chronik/replica/refusals.h>
 #include <chronik/replica/remote.h>
 #include <chronik/replica/replicas.h>
 
@@ -88,7 +89,8 @@ static enum kafka_error append_own(struct partition *p, const struct batch *batc
 {
     enum kafka_error error = partition_check_append(p, true);
     if (error == KAFKA_NONE && batch->producer_id >= 0) {
-        error = producers_decide_from(log_producers(p->log), mirrored_own_start(p), batch).error;
+        const struct producer_scope scope = { .start = mirrored_own_start(p) };
+        error = standing_error(producers_match(log_producers(p->log), scope, batch).standing);
     }
     if (error != KAFKA_NONE) {
         return error;
@@ -134,17 +136,6 @@ bool partition_admits(struct partition *p, int64_t producer_id, int16_t epoch,
                                    .leader_epoch = p->leader_epoch,
                                    .n_markers = n_markers };
     return false;
-}
-
-/* Runs before the sequence checks: the coordinator knows better than a log whose producer state has
- * expired. */
-static bool is_admitted(struct partition *p, struct produce *produce,
-                        const struct producer_verdict *verdict)
-{
-    const struct batch *b = produce->batch;
-    return (b->attributes & BATCH_TRANSACTIONAL) == 0 || verdict->duplicate ||
-           verdict->error == KAFKA_INVALID_PRODUCER_EPOCH ||
-           partition_admits(p, b->producer_id, b->producer_epoch, &produce->permit);
 }
 
 /* Returns true for a delayed marker that would end the producer's next transaction. */
@@ -194,31 +185,6 @@ static bool partition_has_outdated_producer(struct partition *p, int64_t produce
                                    loop_wall_ms(r->loop) - expiration_ms);
 }
 
-/* The rule for sequence gaps (docs/develop/durability.md). Clients take the acknowledgement of a
- * batch for that of all earlier batches, and OUT_OF_ORDER_SEQUENCE_NUMBER for a loss. So a batch
- * after a gap gets neither answer until it is proved that no earlier batch awaits a retry. */
-static enum kafka_error partition_check_sequence(struct partition *p, struct produce *produce,
-                                                 const struct producer_verdict *verdict)
-{
-    const struct batch *b = produce->batch;
-    bool is_forgotten = verdict->begins_late ||
-                        (verdict->gap && partition_has_outdated_producer(p, b->producer_id));
-    /* A batch with acks=0 is never retried. */
-    bool needs_rewind = produce->acks != 0 && !(is_forgotten && produce->cannot_rewind);
-    bool is_unexpected =
-        verdict->begins_late || verdict->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
-    produce->follows_gap = verdict->begins_late || verdict->gap;
-    if ((produce->follows_gap && needs_rewind && !produce->is_rewind) ||
-        (is_unexpected && !replicas_are_sure(p->replicas))) {
-        produce->message = "an earlier batch may be missing: retry from the oldest batch";
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    }
-    if (!produce->follows_gap) {
-        return verdict->error;
-    }
-    return is_forgotten && !produce->from_zero ? KAFKA_NONE : KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
-}
-
 /* Returns the offset below which the batches were written to a deleted topic (rule 11). A log that
  * ends below that offset has given up the bucket's records, and assigns their offsets again. When
  * such a log reaches that offset, the batches of the current leader epoch still count. */
@@ -235,40 +201,40 @@ static int64_t partition_sequence_start(const struct partition *p)
     return start <= log_end(p->log) ? min_i64(start, p->epoch_start) : 0;
 }
 
-enum produce_outcome partition_produce(struct partition *p, struct produce *produce)
+struct producer_match partition_match(struct partition *p, const struct batch *batch)
 {
-    const struct topic_config *config = &p->topic->config;
+    const struct producer_scope scope = { mirrored_own_start(p), partition_sequence_start(p) };
+    return producers_match(log_producers(p->log), scope, batch);
+}
 
-    produce->base_offset = produce->last_offset = produce->log_append_ms = -1;
-    produce->message = NULL;
-    enum kafka_error error = partition_check_append(p, produce->acks < 0);
-    if (error != KAFKA_NONE) {
-        return partition_refuse(produce, error, NULL);
+static struct sequence_facts partition_collect_facts(struct partition *p, struct produce *produce,
+                                                     enum batch_standing standing)
+{
+    const struct batch *b = produce->batch;
+    struct sequence_facts facts = {
+        .standing = standing,
+        .lacks_permit = (b->attributes & BATCH_TRANSACTIONAL) != 0 &&
+                        !partition_admits(p, b->producer_id, b->producer_epoch, &produce->permit),
+    };
+    if (standing == STANDING_NEXT) {
+        return facts; /* no other fact affects the verdict */
     }
-    if (p->was_mirrored && mirrored_is_read_only(p)) {
-        return partition_refuse(produce, KAFKA_NOT_ENOUGH_REPLICAS,
-                                "the partition takes writes once its mirror has stopped");
-    }
-    struct producer_verdict verdict = producers_decide_restored(
-        log_producers(p->log), mirrored_own_start(p), partition_sequence_start(p), produce->batch);
-    if (!is_admitted(p, produce, &verdict)) {
-        return PRODUCE_NEEDS_PERMIT;
-    }
-    /* R6: a delayed request may repeat a first batch that the seal has made the log forget. If each
-     * transaction has its own producer epoch, the coordinator has refused such a request. */
-    if (verdict.is_unknown && produce->since_ns < p->failback_ns && !produce->from_zero) {
-        verdict.begins_late = true;
-    }
-    error = partition_check_sequence(p, produce, &verdict);
-    if (error != KAFKA_NONE) {
-        return partition_refuse(produce, error, produce->message);
-    }
-    if (verdict.duplicate) {
-        produce->base_offset = verdict.base_offset;
-        produce->last_offset = verdict.last_offset;
-        produce->log_append_ms = config->log_append_time ? verdict.timestamp : -1;
-        return wait_or_answer(p, produce);
-    }
+    uint64_t leading_ns = loop_now_ns(p->replicas->loop) - p->epoch_start_ns;
+    facts.family = produce->family;
+    facts.is_outdated = partition_has_outdated_producer(p, b->producer_id);
+    facts.follows_refusal = refusals_precede(p, b);
+    facts.follows_failover = p->leader_epoch > 0 && leading_ns < ms_to_ns(PRODUCER_RETRY_MS);
+    facts.predates_failback = produce->since_ns < p->failback_ns;
+    facts.is_rewind = produce->is_rewind;
+    facts.is_unanswered = produce->acks == 0;
+    facts.from_zero = produce->from_zero;
+    facts.is_handing_over = !replicas_are_sure(p->replicas);
+    facts.lacks_room = standing_is_stranger(standing) && !log_make_room_for_producer(p->log);
+    return facts;
+}
+
+static enum produce_outcome partition_accept(struct partition *p, struct produce *produce)
+{
     struct log_append append;
     int result = append_batch(p, produce->batch, false, &append);
     if (result == -EAGAIN) {
@@ -286,6 +252,51 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
     produce->last_offset = append.last_offset;
     produce->log_append_ms = append.log_append_ms;
     return wait_or_answer(p, produce);
+}
+
+enum produce_outcome partition_produce(struct partition *p, struct produce *produce)
+{
+    const struct batch *b = produce->batch;
+    produce->base_offset = produce->last_offset = produce->log_append_ms = -1;
+    produce->message = NULL;
+    enum kafka_error error = partition_check_append(p, produce->acks < 0);
+    if (error != KAFKA_NONE) {
+        return partition_refuse(produce, error, NULL);
+    }
+    if (p->was_mirrored && mirrored_is_read_only(p)) {
+        return partition_refuse(produce, KAFKA_NOT_ENOUGH_REPLICAS,
+                                "the partition takes writes once its mirror has stopped");
+    }
+    const struct producer_match match = partition_match(p, b);
+    const struct sequence_facts facts = partition_collect_facts(p, produce, match.standing);
+    switch (sequence_judge(&facts)) {
+    case SEQUENCE_APPEND:
+        break;
+    case SEQUENCE_DUPLICATE:
+        produce->base_offset = match.base_offset;
+        produce->last_offset = match.last_offset;
+        produce->log_append_ms = p->topic->config.log_append_time ? match.timestamp : -1;
+        return wait_or_answer(p, produce);
+    case SEQUENCE_VERIFY:
+        return PRODUCE_NEEDS_PERMIT;
+    case SEQUENCE_REWIND:
+        produce->follows_gap = true;
+        return partition_refuse(produce, KAFKA_NOT_LEADER_OR_FOLLOWER,
+                                "an earlier batch may be missing: retry from the oldest batch");
+    case SEQUENCE_WAIT: /* every client retries this error, without looking for another leader */
+        log_refuse_producer(p->log);
+        return partition_refuse(produce, KAFKA_NOT_ENOUGH_REPLICAS,
+                                "the leader has no memory for another idempotent producer");
+    case SEQUENCE_GAP:
+        produce->follows_gap = true;
+        return partition_refuse(produce, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER, NULL);
+    case SEQUENCE_REFUSE:
+        return partition_refuse(produce, standing_error(match.standing), NULL);
+    }
+    if (match.standing != STANDING_NEXT) {
+        refusals_remove(p, b);
+    }
+    return partition_accept(p, produce);
 }
 
 enum kafka_error partition_produce_cancel(struct partition *p, struct produce *produce)

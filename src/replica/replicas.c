@@ -4,6 +4,7 @@
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/meta.h>
 #include <chronik/replica/feed.h>
+#include <chronik/replica/refusals.h>
 #include <inttypes.h>
 
 /* ---- finding ----------------------------------------------------------------------------------*/
@@ -314,6 +315,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
         .loop = loop, .diag = diag, .node_id = node_id, .file = file, .lease_until_ns = UINT64_MAX
     };
     loop_random(loop, &r->seed, sizeof r->seed);
+    fingerprints_init(&r->refusals, REFUSALS_BYTES);
     map_init(&r->by_name);
     map_init(&r->by_id);
     list_init(&r->fetchers);
@@ -344,6 +346,7 @@ void replicas_release(struct replicas *r)
     map_each (node, &r->by_id) {
         topic_free(r, container_of(node, struct topic_replicas, by_id), PARTITION_STOPS);
     }
+    fingerprints_release(&r->refusals);
     map_release(&r->by_name);
     map_release(&r->by_id);
     remote_storage_free(r);

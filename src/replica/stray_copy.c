@@ -100,7 +100,9 @@ static void stray_copy_read_log(struct stray_copy *copy, struct partition *p, in
 /* `len` bytes of the piece are from the stray log. */
 static enum kafka_error stray_copy_append(struct stray_copy *copy, struct partition *p, size_t len)
 {
-    struct log_append append = { .batches = buf_bytes(&copy->piece.batches), .log_append_ms = -1 };
+    struct log_append append = { .batches = buf_bytes(&copy->piece.batches),
+                                 .history_end = INT64_MAX,
+                                 .log_append_ms = -1 };
     int error = log_append(p->log, &append);
     if (error == 0) {
         copy->piece.position += len;

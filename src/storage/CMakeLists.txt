@@ -8,6 +8,7 @@ chronik_layer(storage
     governor.c
     log.c
     log_dir.c
+    producer_pool.c
     producers.c
     producers_files.c
     read.c

@@ -175,7 +175,8 @@ static void add_batch(struct log *log, const struct log_append *append, struct r
     run->epoch = b->leader_epoch;
     segment_add(segment, &log->config, b, last, now_ms);
     log_apply_txn(log, b);
-    log_apply_batch(log, b, now_ms);
+    enum batch_age age = last < append->history_end ? BATCH_HISTORY : BATCH_FRESH;
+    log_apply_batch(log, b, append->is_foreign ? BATCH_FOREIGN : age, now_ms);
     log->end = last + 1;
 }
 

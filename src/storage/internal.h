@@ -436,8 +436,20 @@ uint64_t log_journal_payload(struct log *log, enum journal_kind kind, int64_t of
 /* Charges the log's producer state to the account, once the store is open: recovery runs in another
  * thread. */
 void log_count_producers(struct log *log);
+void producer_pool_join(struct producer_pool *pool, struct log *log);
+
+/* What an applied batch says about the activity of its producer. */
+enum batch_age {
+    BATCH_FRESH,   /* the producer has just written it */
+    BATCH_HISTORY, /* it is a copy of a committed batch, which only its timestamp dates */
+    BATCH_FOREIGN, /* the producer writes to another cluster, and never retries here */
+};
+
+/* Applies a batch to the log's producers, and evicts idle producers of any log if necessary. */
+void log_apply_producer(struct log *log, const struct batch *b, enum batch_age age, int64_t now_ms);
 
 /* Applies a batch at its final offsets to epochs and producers. Call log_apply_txn() first. */
-void log_apply_batch(struct log *log, const struct batch *batch, int64_t now_ms);
+void log_apply_batch(struct log *log, const struct batch *batch, enum batch_age age,
+                     int64_t now_ms);
 
 #endif

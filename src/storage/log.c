@@ -225,17 +225,13 @@ uint64_t log_journal_payload(struct log *log, enum journal_kind kind, int64_t of
     return journal(log, &record);
 }
 
-void log_apply_batch(struct log *log, const struct batch *batch, int64_t now_ms)
+void log_apply_batch(struct log *log, const struct batch *batch, enum batch_age age, int64_t now_ms)
 {
     if (batch->leader_epoch > epochs_last(&log->epochs)) {
         log->epochs_new |= epochs_assign(&log->epochs, batch->leader_epoch, batch->base_offset);
     }
     if (batch_changes_producers(batch)) {
-        producers_apply(log_producers(log), batch, now_ms);
-        log->producers_new = true;
-        if (log->producers->owner.account != NULL) {
-            producers_evict(log->producers, now_ms);
-        }
+        log_apply_producer(log, batch, age, now_ms);
     }
     if (batch_marks_purge(batch)) {
         log->purged = batch_last_offset(batch) + 1;
@@ -366,10 +362,10 @@ struct producers *log_producers(struct log *log)
 
 void log_count_producers(struct log *log)
 {
-    struct account *account = log->store->config.producers;
-    bool counts = account != NULL && log->store->state != STORE_OPENING;
-    if (counts && log->producers != NULL && log->producers->owner.account == NULL) {
-        producers_count_in(log->producers, account, text_of(log->topic));
+    struct producer_pool *pool = log->store->config.producers;
+    bool counts = pool != NULL && log->store->state != STORE_OPENING;
+    if (counts && log->producers != NULL && log->producers->pooled.pool == NULL) {
+        producer_pool_join(pool, log);
     }
 }
 

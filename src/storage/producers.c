@@ -7,15 +7,29 @@
 
 #include "storage/transactions/log_txns.h"
 
-enum {
-    MARKER_MAX = 1024, /* bytes of a control batch's records, when they are compressed */
-    PRODUCER_COST = sizeof(struct producer) + 2 * sizeof(void *),
-};
+enum { MARKER_MAX = 1024 }; /* bytes of a control batch's records, when they are compressed */
 
 struct marker {
     int32_t coordinator_epoch;
     int64_t timestamp;
 };
+
+/* Sequence numbers are counted modulo 2^31. */
+static int32_t sequence_before(int32_t sequence, int32_t n)
+{
+    return (int32_t)(((uint32_t)sequence - (uint32_t)n) & INT32_MAX);
+}
+
+static int32_t sequence_after(int32_t sequence)
+{
+    return sequence == INT32_MAX ? 0 : sequence + 1;
+}
+
+uint64_t sequence_fingerprint(uint64_t place, int64_t id, int16_t epoch, int32_t sequence)
+{
+    const int64_t position[] = { id, epoch, sequence };
+    return hash_bytes(place, position, sizeof position);
+}
 
 /* ---- the table --------------------------------------------------------------------------------*/
 
@@ -31,10 +45,28 @@ struct producer *producers_find(const struct producers *producers, int64_t id)
     return node != NULL ? producers_of_node(node) : NULL;
 }
 
+/* Call before a producer leaves its place in the order. */
+static void producers_vacate(struct producers *producers, const struct producer *p)
+{
+    if (producers->pooled.idlest == &p->node) {
+        producers->pooled.idlest = map_next(&producers->map, &p->node);
+    }
+}
+
+/* Call when a producer has become the last in the order. */
+static void producers_mark_newest(struct producers *producers, struct producer *p)
+{
+    p->changed = ++producers->changes;
+    p->active_ms = producers->pooled.clock_ms;
+    if (producers->pooled.idlest == NULL) {
+        producers->pooled.idlest = &p->node;
+    }
+}
+
 static void producers_put(struct producers *producers, struct producer *p, uint64_t hash)
 {
     map_insert(&producers->map, &p->node, hash);
-    p->changed = ++producers->changes;
+    producers_mark_newest(producers, p);
     if (producers->owner.account != NULL) {
         account_charge(&producers->owner, PRODUCER_COST);
     }
@@ -42,6 +74,7 @@ static void producers_put(struct producers *producers, struct producer *p, uint6
 
 static void producers_remove(struct producers *producers, struct producer *p)
 {
+    producers_vacate(producers, p);
     map_remove(&producers->map, &p->node);
     if (producers->owner.account != NULL) {
         account_refund(&producers->owner, PRODUCER_COST);
@@ -72,6 +105,24 @@ static void producers_forget(struct producers *producers, struct producer *p)
     free(p);
 }
 
+static uint64_t producers_fingerprint(const struct producers *producers, int64_t id, int16_t epoch,
+                                      int32_t sequence)
+{
+    uint64_t place = hash_u64(producers->seed, producers->pooled.generation);
+    return sequence_fingerprint(place, id, epoch, sequence);
+}
+
+void producers_retire(struct producers *producers, struct producer *p)
+{
+    check(p->txn_first_offset < 0);
+    if (producers->pooled.pool != NULL && p->n > 0) {
+        int32_t next = sequence_after(producer_newest(p)->last_sequence);
+        fingerprints_add(&producers->pooled.pool->retired,
+                         producers_fingerprint(producers, p->id, p->epoch, next));
+    }
+    producers_forget(producers, p);
+}
+
 void producers_init(struct producers *producers, uint64_t seed)
 {
     *producers = (struct producers){ .seed = seed };
@@ -87,6 +138,11 @@ void producers_clear(struct producers *producers)
     memset(&producers->saved, 0, sizeof producers->saved);
     map_each (node, &producers->map) {
         producers_forget(producers, producers_of_node(node));
+    }
+    if (producers->pooled.pool != NULL) {
+        check(producers->pooled.idlest == NULL);
+        producers->pooled.generation = ++producers->pooled.pool->n_generations;
+        producer_pool_leave(producers);
     }
 }
 
@@ -116,7 +172,7 @@ void producers_expire(struct producers *producers, int64_t now_ms, int64_t expir
         } else if (!expires) {
             return;
         } else if (p->txn_first_offset < 0 && !producer_is_recent(p, now_ms, expiration_ms)) {
-            producers_forget(producers, p);
+            producers_retire(producers, p);
         }
     }
 }
@@ -125,30 +181,6 @@ void producers_trim(struct producers *producers, size_t max)
 {
     while (producers->map.n > max) {
         producers_forget(producers, producers_of_node(map_first(&producers->map)));
-    }
-}
-
-void producers_count_in(struct producers *producers, struct account *account, struct text name)
-{
-    account_add_owner(account, &producers->owner, name);
-    account_charge(&producers->owner, producers->map.n * PRODUCER_COST);
-}
-
-void producers_evict(struct producers *producers, int64_t now_ms)
-{
-    enum { KEPT = 16, LOOKED_AT = 16, SAFE_MS = 5 * 60 * 1000 };
-    struct account *account = producers->owner.account;
-    unsigned n = 0;
-    map_each (node, &producers->map) {
-        struct producer *p = producers_of_node(node);
-        bool is_young = now_ms - p->applied_ms < SAFE_MS; /* its client may still retry */
-        if (n++ == LOOKED_AT || producers->map.n <= KEPT || account_admits(account, 0, is_young)) {
-            return;
-        }
-        if (p->txn_first_offset < 0) {
-            producers_forget(producers, p);
-            account->refused_total++;
-        }
     }
 }
 
@@ -304,18 +336,7 @@ void producers_copy_below(const struct producers *producers, int64_t offset, siz
     }
 }
 
-/* ---- sequences and batches --------------------------------------------------------------------*/
-
-/* Sequence numbers are counted modulo 2^31. */
-static int32_t sequence_before(int32_t sequence, int32_t n)
-{
-    return (int32_t)(((uint32_t)sequence - (uint32_t)n) & INT32_MAX);
-}
-
-static int32_t sequence_after(int32_t sequence)
-{
-    return sequence == INT32_MAX ? 0 : sequence + 1;
-}
+/* ---- batches ----------------------------------------------------------------------------------*/
 
 /* Reads the end-of-transaction marker of a control batch: key {version, type}, value {version,
  * coordinator epoch}. Returns false for other control records, and if compaction has removed the
@@ -385,7 +406,7 @@ void producers_each_from(const struct producers *producers, int64_t offset,
     }
 }
 
-/* ---- deciding ---------------------------------------------------------------------------------*/
+/* ---- matching ---------------------------------------------------------------------------------*/
 
 /* Returns true if the batch belongs to no open transaction. */
 static bool txn_has_ended(const struct producer *p, const struct sent_batch *sent)
@@ -422,30 +443,50 @@ static uint32_t producers_distance(const struct producer *p, const struct batch 
     return ((uint32_t)b->base_sequence - next) & INT32_MAX;
 }
 
-static enum kafka_error judge_marker(const struct producer *p, const struct batch *b)
+static enum batch_standing standing_of_known(const struct producer *p, const struct batch *b)
 {
     struct marker marker;
     if (b->producer_epoch < p->epoch) {
-        return KAFKA_INVALID_PRODUCER_EPOCH;
+        return STANDING_OLD_EPOCH;
     }
-    if (read_marker(b, &marker) && marker.coordinator_epoch < p->coordinator_epoch) {
-        return KAFKA_TRANSACTION_COORDINATOR_FENCED;
+    if (is_control_batch(b)) {
+        bool is_old = read_marker(b, &marker) && marker.coordinator_epoch < p->coordinator_epoch;
+        return is_old ? STANDING_OLD_COORDINATOR : STANDING_NEXT;
     }
-    return KAFKA_NONE;
+    uint32_t distance = producers_distance(p, b);
+    if (distance != 0) {
+        return distance < INT32_MAX / 2 ? STANDING_AHEAD : STANDING_BEHIND;
+    }
+    return p->txn_first_offset >= 0 && !is_txn_data(b) ? STANDING_OUTSIDE_TXN : STANDING_NEXT;
 }
 
-static enum kafka_error judge_data(const struct producer *p, const struct batch *b)
+/* A fingerprint has no offset, so it counts only if the scope is the whole log. */
+static enum batch_standing standing_of_stranger(const struct producers *producers,
+                                                struct producer_scope scope, const struct batch *b)
 {
-    if (b->producer_epoch < p->epoch) {
-        return KAFKA_INVALID_PRODUCER_EPOCH;
+    const struct producer_pool *pool = producers->pooled.pool;
+    if (b->base_sequence <= 0) {
+        return STANDING_FIRST;
     }
-    if (producers_distance(p, b) != 0) {
-        return KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    if (pool == NULL || scope.start > 0 || scope.sequence_start > 0) {
+        return STANDING_UNKNOWN;
     }
-    if (p->txn_first_offset >= 0 && !is_txn_data(b)) {
-        return KAFKA_INVALID_TXN_STATE;
-    }
-    return KAFKA_NONE;
+    uint64_t position =
+        producers_fingerprint(producers, b->producer_id, b->producer_epoch, b->base_sequence);
+    return fingerprints_contain(&pool->retired, position) ? STANDING_RESUMED : STANDING_UNKNOWN;
+}
+
+enum kafka_error standing_error(enum batch_standing standing)
+{
+    static const enum kafka_error ERRORS[STANDING_COUNT] = {
+        [STANDING_AHEAD] = KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER,
+        [STANDING_BEHIND] = KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER,
+        [STANDING_OLD_EPOCH] = KAFKA_INVALID_PRODUCER_EPOCH,
+        [STANDING_OLD_COORDINATOR] = KAFKA_TRANSACTION_COORDINATOR_FENCED,
+        [STANDING_OUTSIDE_TXN] = KAFKA_INVALID_TXN_STATE,
+        [STANDING_AWAITS_MARKER] = KAFKA_NOT_LEADER_OR_FOLLOWER, /* it retries after the marker */
+    };
+    return ERRORS[standing];
 }
 
 bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms)
@@ -454,56 +495,36 @@ bool producers_is_idle_since(const struct producers *producers, int64_t id, int6
     return p != NULL && p->txn_first_offset < 0 && p->last_timestamp < timestamp_ms;
 }
 
-struct producer_verdict producers_decide(const struct producers *producers, const struct batch *b)
+struct producer_match producers_match(const struct producers *producers,
+                                      struct producer_scope scope, const struct batch *b)
 {
-    return producers_decide_from(producers, 0, b);
-}
-
-struct producer_verdict producers_decide_from(const struct producers *producers, int64_t offset,
-                                              const struct batch *b)
-{
-    return producers_decide_restored(producers, offset, 0, b);
-}
-
-struct producer_verdict producers_decide_restored(const struct producers *producers, int64_t offset,
-                                                  int64_t sequence_start, const struct batch *b)
-{
-    struct producer_verdict verdict = { .error = KAFKA_NONE };
     struct producer scratch, restored;
+    if (b->producer_id < 0) {
+        return (struct producer_match){ .standing = STANDING_NEXT };
+    }
     const struct producer *p =
-        b->producer_id >= 0 ? producers_find(producers, b->producer_id) : NULL;
-    p = producer_from(p, offset, &scratch);
-    if (p != NULL && sequence_start > 0 && b->producer_epoch >= p->epoch && !is_control_batch(b)) {
-        if (p->txn_first_offset >= 0 && p->txn_first_offset < sequence_start) {
-            verdict.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-            return verdict;
+        producer_from(producers_find(producers, b->producer_id), scope.start, &scratch);
+    if (p != NULL && scope.sequence_start > 0 && b->producer_epoch >= p->epoch &&
+        !is_control_batch(b)) {
+        if (p->txn_first_offset >= 0 && p->txn_first_offset < scope.sequence_start) {
+            return (struct producer_match){ .standing = STANDING_AWAITS_MARKER };
         }
         if (p->n > 0) {
-            p = producer_from(p, sequence_start, &restored);
+            p = producer_from(p, scope.sequence_start, &restored);
             p = p != NULL && p->n > 0 ? p : NULL;
         }
     }
     if (p == NULL) {
-        verdict.is_unknown = b->producer_id >= 0;
-        verdict.begins_late = verdict.is_unknown && b->base_sequence > 0;
-        return verdict;
+        return (struct producer_match){ .standing = standing_of_stranger(producers, scope, b) };
     }
-    if (is_control_batch(b)) {
-        verdict.error = judge_marker(p, b);
-        return verdict;
+    const struct sent_batch *sent = is_control_batch(b) ? NULL : find_duplicate(p, b);
+    if (sent == NULL) {
+        return (struct producer_match){ .standing = standing_of_known(p, b) };
     }
-    const struct sent_batch *sent = find_duplicate(p, b);
-    if (sent != NULL) {
-        verdict.duplicate = true;
-        verdict.base_offset = sent->last_offset - sent->offset_delta;
-        verdict.last_offset = sent->last_offset;
-        verdict.timestamp = sent->timestamp;
-    } else {
-        verdict.error = judge_data(p, b);
-        verdict.gap = verdict.error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-                      producers_distance(p, b) < INT32_MAX / 2;
-    }
-    return verdict;
+    return (struct producer_match){ .standing = STANDING_DUPLICATE,
+                                    .base_offset = sent->last_offset - sent->offset_delta,
+                                    .last_offset = sent->last_offset,
+                                    .timestamp = sent->timestamp };
 }
 
 /* ---- applying ---------------------------------------------------------------------------------*/
@@ -559,8 +580,9 @@ void producers_apply(struct producers *producers, const struct batch *b, int64_t
         if (producers->encoder != NULL) {
             producers_encoder_before_change(producers->encoder, p);
         }
+        producers_vacate(producers, p);
         map_move_to_back(&producers->map, &p->node);
-        p->changed = ++producers->changes;
+        producers_mark_newest(producers, p);
     }
     if (is_control_batch(b)) {
         set_epoch(p, b->producer_epoch);

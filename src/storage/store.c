@@ -166,7 +166,7 @@ static void install_recovered_state(struct store *store, struct recovery *r)
     store->checkpoints.base.name.slot = r->head.base.slot;
     store->checkpoints.base.allowed |= !uuid_is_zero(&r->head.base.id);
     if (store->config.producers != NULL) {
-        account_loaded(store->config.producers);
+        account_loaded(store->config.producers->account);
     }
     store->recovery.logs = store->logs.n;
     store->recovery.duration_ns = loop_clock_ns(store->loop) - r->began_ns;

@@ -12,7 +12,7 @@
  * holds: -DCLIENT=CUMULATIVE -DCOMPACTED
  *
  * The same holds for an orderly client as long as the leader has the evidence of a gap (see below):
- * holds: -DCLIENT=ORDERLY -DNO_LATE_REQUESTS
+ * holds: -DCLIENT=ORDERLY
  * holds: -DCLIENT=ORDERLY -DNO_LATE_REQUESTS -DCOMPACTED
  *
  * Without faults, a fragile client gets no error and no duplicate, however often it is forgotten:
@@ -27,9 +27,7 @@
  * violates stored_once: -DCLIENT=CUMULATIVE -DCHECK_RETRIES
  * violates stored_once: -DCLIENT=CUMULATIVE -DCHECK_LATE_COPIES
  *
- * A batch overtakes its predecessor if it arrives on two connections and the first copy uses up the
- * refusal, if the evidence is lost, or if a fragile client meets a failover:
- * violates producer_survives: -DCLIENT=ORDERLY
+ * A batch overtakes its predecessor if the evidence is lost, or if a fragile client meets a fault:
  * violates producer_survives: -DCLIENT=ORDERLY -DNO_LATE_REQUESTS -DLOSE_EVIDENCE
  * violates producer_survives: -DCLIENT=FRAGILE -DNO_LATE_REQUESTS -DFAULTS=1
  */
@@ -90,7 +88,7 @@ bool producer_survives = true, never_refused = true;
 #endif
 #define is_rewind (previous != NONE && batch <= previous)
 #define uses_evidence (RULE == FRAGILE || RULE == ORDERLY)
-#define has_evidence (has(refusals[leader], batch) || (follows_failover && RULE == ORDERLY))
+#define has_evidence (RULE == ORDERLY && (has(refusals[leader], batch) || follows_failover))
 #define needs_rewind (RULE == CUMULATIVE || (uses_evidence && is_in_doubt && has_evidence))
 
 inline forget_entries() {
@@ -138,7 +136,7 @@ inline judge() {
     :: expected == NONE && has(retired, batch) -> append()                 /* RESUMED */
     :: batch > (expected == NONE -> 0 : expected) ->                       /* UNKNOWN, AHEAD */
        if
-       :: needs_rewind && !is_rewind -> entry[c] = batch; remove_refusal(batch); answer = RETRY
+       :: needs_rewind && !is_rewind -> entry[c] = batch; answer = RETRY
        :: (!needs_rewind || is_rewind) && is_in_doubt -> append()
        :: else -> entry[c] = batch; answer = OUT_OF_ORDER
        fi

@@ -278,6 +278,9 @@ static void inherit_records(struct life *life)
 static void begin_to_work(struct life *life)
 {
     struct client *guest = life->plan.rules_ns > 0 ? &life->guest : &life->client;
+    if (life->seed % 4 == 1) { /* no producer is eager */
+        life->client.software = "apache-kafka-java";
+    }
     for (unsigned i = 0; i < life->plan.n_producers; i++) {
         life->plan.producers[i].eager = life->plan.producers[i].idempotent && life->seed % 4 == 2;
         life->producers[i] = producer_new(i == 0 ? guest : &life->client, &life->history, i,

@@ -56,8 +56,9 @@ MUTANTS = {
     ),
     "duplicate-is-answered-at-once (11)": (
         "src/replica/partition_produce.c",
-        "        return wait_or_answer(p, produce);\n    }\n    struct log_append",
-        "        return (produce->error = KAFKA_NONE), PRODUCE_DONE;\n    }\n    struct log_append",
+        "        return wait_or_answer(p, produce);\n    case SEQUENCE_VERIFY",
+        "        return (produce->error = KAFKA_NONE), PRODUCE_DONE;\n    case SEQUENCE_VERIFY",
+        "replica-produce_test", "a_duplicate_waits_for_the_original",
     ),
     "an-earlier-life-s-end-counts (7)": (
         "src/replica/isr.c",
@@ -78,15 +79,45 @@ MUTANTS = {
         "replica-produce_test", "waits_are_answered_at_once_when_the_leader_changes",
     ),
     "a-second-batch-comes-before-the-first (11)": (
+        "src/replica/sequence_rule.c",
+        "return f->standing == STANDING_UNKNOWN || f->standing ==",
+        "return f->standing ==",
+        "replica-produce_test", "an_unknown_producer_begins_with_its_oldest_batch",
+    ),
+    "sequence-ignores-a-failover (11)": (
         "src/replica/partition_produce.c",
-        "    produce->follows_gap = verdict->begins_late || verdict->gap;",
-        "    produce->follows_gap = verdict->gap;",
-        "replica-produce_test",
+        "follows_failover = p->leader_epoch > 0",
+        "follows_failover = p->leader_epoch < 0",
+        "replica-produce_test", "an_orderly_client_rewinds_only_after_a_failover",
+    ),
+    "sequence-of-a-copy-is-activity (11)": (
+        "src/replica/follow/fetcher_receive.c",
+        ".history_end = high_watermark",
+        ".history_end = 0 * high_watermark",
+        "replica-producer_pool_test", "copied_history_is_no_activity",
+    ),
+    "sequence-history-has-no-bound (11)": (
+        "src/storage/producer_pool.c",
+        "if (age != BATCH_FRESH && table->map.n > n_before",
+        "if (false && table->map.n > n_before",
+        "replica-producer_pool_test", "history_after_a_restart_leaves_room_for_new_producers",
+    ),
+    "sequence-memory-has-no-bound (11)": (
+        "src/replica/sequence_rule.c",
+        "if (f->lacks_room) {",
+        "if (false) {",
+        "replica-producer_pool_test", "new_producers_wait_while_all_producers_may_retry",
+    ),
+    "sequence-eviction-ignores-idle-times (11)": (
+        "src/storage/producer_pool.c",
+        "heap_insert(&pooled->pool->tables, &pooled->node, pool_active_ms(table));",
+        "heap_insert(&pooled->pool->tables, &pooled->node, pool_now_ms(pooled->pool));",
+        "replica-producer_pool_test", "the_longest_idle_producers_of_the_node_go_first",
     ),
     "no-question-before-the-first-batch (transactions)": (
         "src/replica/partition_produce.c",
-        "    return (b->attributes & BATCH_TRANSACTIONAL) == 0 || verdict->duplicate ||",
-        "    return b->producer_id >= 0 || verdict->duplicate ||",
+        ".lacks_permit = (b->attributes & BATCH_TRANSACTIONAL) != 0 &&",
+        ".lacks_permit = false &&",
     ),
     "an-answer-counts-after-a-marker (transactions)": (
         "src/replica/partition_produce.c",

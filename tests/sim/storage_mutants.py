@@ -17,6 +17,7 @@ MUTANTS = {
         "src/storage/producers.c",
         "        if (sent->last_sequence == last && first == b->base_sequence &&",
         "        if (sent->last_sequence == last && first == b->base_sequence && i + 1 < p->n &&",
+        "storage-producers_test", "the_five_last_batches_are_known_again",
     ),
     "journal-is-not-synced (19)": (
         "src/storage/journal/journal_make.c",
@@ -130,6 +131,13 @@ MUTANTS = {
         "src/storage/producers.c",
         "now_ms - p->applied_ms >= expiration_ms",
         "now_ms - p->applied_ms >= expiration_ms / 86400000",
+        "storage-producers_test", "producers_expire_by_the_time_of_the_append",
+    ),
+    "a-damaged-id-frees-a-directory (25)": (
+        "src/storage/recovery/recovery.c",
+        "file_exists(path) && recovery_has",
+        "false && recovery_has",
+        "scripted", "damaged_id_beside_a_namesake",
     ),
     "a-gap-is-looked-for-in-a-file (tables)": (
         "src/storage/read.c",

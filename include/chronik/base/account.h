@@ -23,9 +23,9 @@
       "transactional ids have used up their memory, and new ones are refused: use the same ids "   \
       "again, lower transactional.id.expiration.ms, or raise chronik.memory.bytes")                \
     X(PRODUCERS, "producers", 8,                                                                   \
-      "idempotent producers have used up their memory, and idle ones are forgotten early, so "     \
-      "their retries may be written twice; raise chronik.memory.bytes, or let programs keep "      \
-      "their producers")                                                                           \
+      "idempotent producers have used up their memory, so idle producers are forgotten early, "    \
+      "and new producers wait at twice the limit: raise chronik.memory.bytes, or let programs "    \
+      "keep their producers")                                                                      \
     X(FETCH_SESSIONS, "fetch_sessions", 16,                                                        \
       "fetch sessions have used up their memory, and new ones are not remembered: consumers name " \
       "all partitions in each request; raise chronik.memory.bytes")                                \

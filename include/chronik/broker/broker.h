@@ -60,6 +60,7 @@ struct broker {
     /* The layers. */
     struct store *store;  /* of the first log directory, which identifies the node */
     struct stores stores; /* those in use; empty until all are open */
+    struct producer_pool producers;
     struct meta *meta;
     struct replicas replicas;
     struct coord coord;

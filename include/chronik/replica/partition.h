@@ -18,7 +18,9 @@
 #include <chronik/replica/log_dirs.h>
 #include <chronik/replica/remote.h>
 #include <chronik/replica/replica_status.h>
+#include <chronik/replica/sequence_rule.h>
 #include <chronik/storage/log.h>
+#include <chronik/storage/producers.h>
 
 struct copier;
 struct replicas;
@@ -58,7 +60,8 @@ struct partition {
     struct isr isr;    /* of a leader */
     struct following following; /* of a follower */
     struct replica_status status;
-    int64_t epoch_start; /* the log's end when this leader began (KIP-207) */
+    int64_t epoch_start;     /* the log's end when this leader began (KIP-207) */
+    uint64_t epoch_start_ns; /* the loop time at that moment */
     int64_t high_watermark;
     int64_t stable_end;         /* the last stable offset that watches were notified of */
     uint64_t unstable_since_ns; /* since when that is below the high watermark; 0: it is not */
@@ -205,8 +208,8 @@ struct produce {
     int16_t acks;                          /* in: 0, 1, -1 */
     bool from_zero;                        /* in: sequences begin at 0 with each transaction */
     bool is_rewind;                        /* in: no earlier batch awaits a retry (rewinds.h) */
-    bool cannot_rewind;                    /* in: the client does not repeat its batches */
-    bool follows_gap;                      /* out: the log does not know the batch before it */
+    enum client_family family;             /* in */
+    bool follows_gap;                      /* out: the batch was refused for a possible gap */
     struct txn_permit permit;              /* in and out: of a batch in a transaction */
     void (*done)(struct produce *produce); /* in: called once, never from partition_produce() */
     void *arg;                             /* in */
@@ -229,6 +232,9 @@ enum produce_outcome {
  * enough. */
 enum kafka_error partition_check_append(const struct partition *p, bool committed);
 
+/* Compares a client's batch with the leader's producer state. */
+struct producer_match partition_match(struct partition *p, const struct batch *batch);
+
 /* Appends the batch if this replica leads, the in-sync set is large enough, and the batch is no
  * duplicate. */
 enum produce_outcome partition_produce(struct partition *p, struct produce *produce);
@@ -244,7 +250,7 @@ enum produce_outcome partition_end_txn(struct partition *p, const struct txn_mar
  * their state in a topic (chronik/coord) and watch the high watermark. Returns KAFKA_NONE and the
  * offset of its first record; NOT_LEADER_OR_FOLLOWER; NOT_ENOUGH_REPLICAS;
  * THROTTLING_QUOTA_EXCEEDED: the store has no room now; MESSAGE_TOO_LARGE; KAFKA_STORAGE_ERROR; for
- * a transactional batch, the error of producers_decide(). */
+ * a transactional batch, the result of standing_error(). */
 enum kafka_error partition_append(struct partition *p, const struct batch *batch,
                                   int64_t *ret_base_offset);
 

@@ -66,6 +66,7 @@ struct replicas {
     struct trusted_clock *trusted_clock; /* the time for retention; NULL: the wall clock */
     const struct image_configs *file;    /* settings of file, environment and command line */
     uint64_t seed;
+    struct fingerprints refusals; /* refusals.h */
     struct map by_name, by_id;
     struct list partitions; /* all replicas, oldest first */
     struct list scans;      /* of struct replica_scan: those under way */

@@ -1,6 +1,6 @@
 /* The producers of one log: recognizes batches that are sent again (KIP-98, KIP-360).
  *
- * A pure function of the log: producers_decide() only reads, producers_apply() is called with every
+ * A pure function of the log: producers_match() only reads, producers_apply() is called with every
  * batch that is appended, replayed or fetched, and for the same batches gives the same state. The
  * last five batches of each producer are remembered. A producer expires `expiration_ms` after its
  * last batch, by the time of that batch's append (Kafka uses the records' own timestamps, and so
@@ -10,16 +10,28 @@
 #ifndef CHRONIK_STORAGE_PRODUCERS_H
 #define CHRONIK_STORAGE_PRODUCERS_H
 
-#include <chronik/base/account.h>
 #include <chronik/base/map.h>
-#include <chronik/wire/records.h>
+#include <chronik/storage/batch_standing.h>
+#include <chronik/storage/producer_pool.h>
 
 struct log_txns;
 struct producers_encoder;
 
+/* A table's membership in the node's pool. The times are those of the pool's clock. */
+struct producers_pooled {
+    struct producer_pool *pool; /* NULL: the table is in no pool */
+    struct log *log;
+    struct heap_node node;   /* in pool->tables, unless the table has no producer to evict */
+    struct map_node *idlest; /* all producers before this node have an open transaction */
+    uint64_t generation;     /* a new generation voids the fingerprints of retired producers */
+    uint64_t clock_ms;       /* when the last batch was written to the partition */
+    uint64_t copied_ms;      /* when history was last copied into the log */
+};
+
 struct producers {
     struct map map; /* by producer id; the one that has changed last at the end */
     uint64_t seed;
+    struct producers_pooled pooled;
     struct account_owner owner;        /* if its account is NULL, memory is not accounted */
     uint64_t changes;                  /* sequence number of the last change to any producer */
     struct producers_encoder *encoder; /* NULL: none */
@@ -34,48 +46,45 @@ struct producers {
 void producers_init(struct producers *producers, uint64_t seed);
 void producers_release(struct producers *producers);
 
-struct producer_verdict {
-    enum kafka_error error; /* KAFKA_NONE: append it, unless it is a duplicate */
-    bool gap;               /* OUT_OF_ORDER_SEQUENCE_NUMBER because earlier batches are missing */
-    bool is_unknown;        /* the batch has a producer id that the log does not know */
-    bool begins_late;       /* the producer is unknown, and the sequence is above 0 */
-    bool duplicate;         /* the batch is in the log: answer with the offsets below once they are
-                               committed, append nothing */
-    int64_t base_offset, last_offset; /* of the original */
+struct producer_match {
+    enum batch_standing standing;
+    int64_t base_offset, last_offset; /* of a duplicate's original */
     int64_t timestamp;                /* the original's largest, ms */
 };
 
 /* Returns true if the producer has no open transaction, and its last batch is older than that. */
 bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms);
 
-/* Checks a batch before it is appended, in this order:
- *   - no producer id: fine;
- *   - same epoch, and first and last sequence are those of a remembered batch: a duplicate, unless
- *     it is of a transaction and that batch was of one that has ended: after an abort some clients
- *     use the same sequences for other records;
- *   - epoch below the producer's: INVALID_PRODUCER_EPOCH;
- *   - a marker of a coordinator epoch below the last one's: TRANSACTION_COORDINATOR_FENCED;
- *   - a higher epoch must begin at sequence 0, the same one must continue after the last batch (0
- *     follows INT32_MAX, and a marker that began the epoch): else OUT_OF_ORDER_SEQUENCE_NUMBER;
- *   - while a transaction is open, not transactional: INVALID_TXN_STATE.
- * A producer that the log has not seen (or forgot) gets no error here at any sequence; the leader
- * applies its rule for sequence gaps. A coordinator's own batches have no sequence (-1): they are
- * not checked for duplicates or order. */
-struct producer_verdict producers_decide(const struct producers *producers, const struct batch *b);
+/* The part of a log whose producers count. */
+struct producer_scope {
+    /* The log is taken to begin here, so a promoted log ignores the producers of its source. Above
+     * 0, a marker counts only with a coordinator epoch and a leader epoch from RESET_EPOCH_MIN. */
+    int64_t start;
+    /* The sequences of the batches below this offset are ignored, but their epochs still fence. */
+    int64_t sequence_start;
+};
 
-/* Like producers_decide(), as if the log began at `offset`. A promoted log thus ignores the
- * producers of its source. Only markers with a coordinator epoch, and with a leader epoch of
- * RESET_EPOCH_MIN or more, count for an offset above 0. */
-struct producer_verdict producers_decide_from(const struct producers *producers, int64_t offset,
-                                              const struct batch *b);
+#define WHOLE_LOG ((struct producer_scope){ 0 })
 
-/* Like producers_decide_from(), but also ignores the sequences of the batches below
- * `sequence_start`. Producer epochs still fence. A producer whose open transaction began below
- * `sequence_start` gets NOT_LEADER_OR_FOLLOWER, so that it retries after the marker. */
-struct producer_verdict producers_decide_restored(const struct producers *producers, int64_t offset,
-                                                  int64_t sequence_start, const struct batch *b);
+/* Compares a batch with its producer's state, before the batch is appended.
+ *
+ * A duplicate has the epoch and both sequences of a remembered batch. A batch of a transaction is no
+ * duplicate of a batch whose transaction has ended, because some clients use the same sequences for
+ * other records after an abort. A new epoch begins at sequence 0, and 0 follows INT32_MAX. A
+ * coordinator's own batches have no sequence (-1), and are not checked for duplicates or order. */
+struct producer_match producers_match(const struct producers *producers,
+                                      struct producer_scope scope, const struct batch *b);
 
-/* Applies a batch that is in the log at its final offsets, regardless of producers_decide(). A
+/* Returns the first sequence of the batch that follows `b`, which need not be valid. */
+static inline int32_t batch_next_sequence(const struct batch *b)
+{
+    return (int32_t)(((uint32_t)b->base_sequence + (uint32_t)b->last_offset_delta + 1) & INT32_MAX);
+}
+
+/* Hashes a position in a producer's sequence. `place` is a seeded hash that identifies the log. */
+uint64_t sequence_fingerprint(uint64_t place, int64_t id, int16_t epoch, int32_t sequence);
+
+/* Applies a batch that is in the log at its final offsets, regardless of producers_match(). A
  * batch or marker (control batch) of a different epoch drops the producer's earlier batches; a
  * marker ends its transaction; a reset drops all producers. `now_ms` is used for expiry. */
 void producers_apply(struct producers *producers, const struct batch *b, int64_t now_ms);
@@ -93,14 +102,6 @@ void producers_clear(struct producers *producers);
  * expiration_ms`, unless its timestamp is within `expiration_ms` of now. Stops at the first one
  * applied later, so after the clock was set back others may stay as long as that one. */
 void producers_expire(struct producers *producers, int64_t now_ms, int64_t expiration_ms);
-
-/* Charges the producers' memory to the account from now on; `name` must outlive them. */
-void producers_count_in(struct producers *producers, struct account *account, struct text name);
-
-/* Evicts the least recently active producers while the account is over its limit. Spares open
- * transactions, a few producers of each log, and those active in the last minutes unless the
- * account is at twice its limit. */
-void producers_evict(struct producers *producers, int64_t now_ms);
 
 /* Returns true if the producer has an open transaction in this log, in that epoch. */
 bool producers_in_txn(const struct producers *producers, int64_t id, int16_t epoch);
@@ -122,7 +123,7 @@ struct producer_state {
 void producers_each(const struct producers *producers,
                     void (*visit)(void *arg, const struct producer_state *state), void *arg);
 
-/* Visits the producers that producers_decide_from() sees. */
+/* Visits the producers of the scope that starts at `offset`. */
 void producers_each_from(const struct producers *producers, int64_t offset,
                          void (*visit)(void *arg, const struct producer_state *state), void *arg);
 

@@ -57,7 +57,7 @@ struct store_config {
     bool without_remote;
     bool has_siblings; /* the node has other directories */
 
-    struct account *producers; /* charged for producer state; NULL: no limit */
+    struct producer_pool *producers; /* for producer state; NULL: no limit */
 };
 
 /* What meta.properties says. */

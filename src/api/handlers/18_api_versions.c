@@ -107,11 +107,39 @@ static bool valid_software_name(struct text t)
     return t.len > 0;
 }
 
-/* Records the client's software, which client metrics subscriptions match on. */
+/* Bindings and applications give librdkafka names of their own, so it is known only by exclusion. It
+ * begins every connection with ApiVersions, and has never used the versions 1 and 2. */
+static enum client_family api_versions_family(const struct request *request)
+{
+    static const struct {
+        const char *name;
+        enum client_family family;
+    } LIBRARIES[] = {
+        { "apache-kafka-java", FAMILY_ORDERLY },  { "chronikctl", FAMILY_ORDERLY },
+        { "kafka-python", FAMILY_ORDERLY },       { "kgo", FAMILY_ORDERLY },
+        { "platformatic-kafka", FAMILY_FRAGILE }, { "sarama", FAMILY_FRAGILE },
+    };
+    const struct api_versions_request *in = request->body;
+    if (request->header.api_version < 3) {
+        return request->header.api_version == 0 ? FAMILY_CUMULATIVE : FAMILY_FRAGILE;
+    }
+    for (size_t i = 0; i < countof(LIBRARIES); i++) {
+        if (text_is(in->client_software_name, LIBRARIES[i].name)) {
+            return LIBRARIES[i].family;
+        }
+    }
+    return FAMILY_CUMULATIVE;
+}
+
+/* Records the client's software, for client metrics subscriptions and the rule for sequences. */
 static void note_software(struct request *request)
 {
     const struct api_versions_request *in = request->body;
-    if (request->login != NULL && request->header.api_version >= 3) {
+    if (request->login == NULL) {
+        return;
+    }
+    request->login->family = api_versions_family(request);
+    if (request->header.api_version >= 3) {
         enum { SHOWN = 100 };
         free(request->login->software);
         request->login->software =
@@ -139,9 +167,6 @@ void handle_api_versions(struct request *request)
         error = KAFKA_INVALID_REQUEST;
     } else if (request->header.api_version >= 5) {
         error = check_target(request);
-    }
-    if (request->login != NULL && request->header.api_version != 2) {
-        request->login->can_rewind = true;
     }
     out->error = (int16_t)error;
     if (error == KAFKA_NONE) {

@@ -19,14 +19,6 @@ static struct rewind_batch produce_rewind_batch(const struct produce_part *part)
     };
 }
 
-/* kafkajs partitions its records again for each retry, so it never rewinds, and a needless retry
- * can make it lose records. It does not name itself, and is known only by its versions. */
-static bool produce_cannot_rewind(const struct request *request)
-{
-    return request->header.api_version == 7 && request->login != NULL &&
-           !request->login->can_rewind;
-}
-
 void produce_find_rewinds(struct produce_state *state)
 {
     const struct request *request = state->request;
@@ -39,11 +31,6 @@ void produce_find_rewinds(struct produce_state *state)
                 rewinds_arrive(&connection->rewinds, &batch, loop_now_ns(api->loop));
         }
     }
-    if (produce_cannot_rewind(request)) {
-        for (struct produce_part *part = state->parts; part < state->parts_end; part++) {
-            part->produce.cannot_rewind = true;
-        }
-    }
 }
 
 static enum produce_outcome append_part(struct produce_state *state, struct produce_part *part,
@@ -53,14 +40,15 @@ static enum produce_outcome append_part(struct produce_state *state, struct prod
     struct topic_traffic *traffic = &part->topic->traffic;
     part->produce.acks = state->in->acks;
     part->produce.since_ns = request->since_ns;
+    /* A request that has outlived its connection loses nothing by the strictest treatment. */
+    part->produce.family = request->login != NULL ? request->login->family : FAMILY_CUMULATIVE;
     part->produce.done = done;
     part->produce.from_zero =
         request->header.api_version >= 12 && (part->batch.attributes & BATCH_TRANSACTIONAL) != 0;
     enum produce_outcome outcome =
         coord_produce(request->api->coord, part->partition, &part->produce, part->parsed);
     if (outcome == PRODUCE_DONE) {
-        if (part->produce.follows_gap && part->produce.error != KAFKA_NONE &&
-            request_connection(request) != NULL) {
+        if (part->produce.follows_gap && request_connection(request) != NULL) {
             const struct rewind_batch batch = produce_rewind_batch(part);
             rewinds_expect(&request_connection(request)->rewinds, &batch,
                            loop_now_ns(request->api->loop));

@@ -119,7 +119,7 @@ bool produce_check_schemas(struct produce_state *state, void (*done)(struct prod
 
 /* ---- append.c ---------------------------------------------------------------------------------*/
 
-/* Sets `is_rewind` and `cannot_rewind` of each part. Called once for every request, after
+/* Sets `is_rewind` of each part. Called once for every request, after
  * produce_parse(), and does not skip parts that have an error. */
 void produce_find_rewinds(struct produce_state *state);
 

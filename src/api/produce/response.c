@@ -1,6 +1,7 @@
 /* The response to a Produce request: offsets, or errors with what clients need to recover. */
 #include "produce.h"
 
+#include <chronik/replica/refusals.h>
 #include <inttypes.h>
 
 static void fill_record_errors(struct produce_state *state, struct produce_part *part)
@@ -79,6 +80,20 @@ static int64_t produce_log_start(const struct produce_part *part)
     return is_told && p != NULL && p->log != NULL ? log_start_offset(p->log) : -1;
 }
 
+/* Leaves the evidence that the producer's next batch follows a gap. */
+static void produce_note_refusal(const struct produce_state *state, const struct produce_part *part)
+{
+    const struct request *request = state->request;
+    const struct uuid *id = part->topic != NULL ? &part->topic->id : &part->named->topic_id;
+    struct text name = part->named->name;
+    struct batch b; /* a part that was not admitted has not been parsed */
+    if (batch_parse(part->batch.raw, &b) == KAFKA_NONE && b.producer_id >= 0) {
+        refusals_add(request->api->replicas,
+                     uuid_is_zero(id) ? bytes_of(name.data, name.len) : bytes_of(id, sizeof *id),
+                     part->reply->partition_index, &b);
+    }
+}
+
 void produce_set_result(struct produce_state *state, struct produce_part *part)
 {
     struct produce_response_partition *reply = part->reply;
@@ -95,6 +110,7 @@ void produce_set_result(struct produce_state *state, struct produce_part *part)
         connection_note_write(state->request, &part->topic->id);
         return;
     }
+    produce_note_refusal(state, part);
     if (part->topic != NULL) {
         part->topic->traffic.failed_produce++;
         part->topic->traffic.bytes_rejected +=

@@ -334,8 +334,24 @@ static void health_check_tokens(struct health_report *report)
     }
 }
 
+static void health_check_producers(struct health_report *report)
+{
+    const struct producer_pool *pool = &report->broker->producers;
+    if (pool->refused_ns == 0 || loop_now_ns(pool->loop) - pool->refused_ns > MEMORY_WAIT_LONG_NS) {
+        return;
+    }
+    health_about(report, PROBLEM_MEMORY_EXHAUSTED);
+    health_fault(report,
+                 arena_printf(report->arena,
+                              "new idempotent producers wait on node %" PRId32
+                              ", because the producers of the last %d minutes fill their memory",
+                              report->broker->node_id, PRODUCER_RETRY_MS / 60000),
+                 text_of("let programs keep their producers, or raise chronik.memory.bytes"));
+}
+
 static void health_check_memory(struct health_report *report)
 {
+    health_check_producers(report);
     for (enum memory_kind kind = 0; kind < MEMORY_KINDS; kind++) {
         const struct memory_wait *wait = &server_counters(report->broker->server)->waits[kind];
         if (wait->longest_ns >= MEMORY_WAIT_LONG_NS) {

@@ -217,7 +217,7 @@ void broker_open_stores(struct broker *broker)
             (uint64_t)broker_setting(broker, SETTING_CHRONIK_JOURNAL_CHUNK_BYTES),
         .open_files_max = (unsigned)broker_setting(broker, SETTING_CHRONIK_OPEN_FILES_MAX),
         .reserve_bytes = reserve < 0 ? UINT64_MAX : (uint64_t)reserve,
-        .producers = &broker->coord.accounts.of[ACCOUNT_PRODUCERS],
+        .producers = &broker->producers,
         .scrub_bytes = (uint64_t)broker_setting(broker, SETTING_CHRONIK_SCRUB_BYTES_PER_SECOND),
         .without_remote = broker->options->without_remote,
     };
@@ -225,6 +225,8 @@ void broker_open_stores(struct broker *broker)
     responses->max = budget_bytes(memory, BUDGET_RESPONSES);
     responses->stores = &broker->stores;
     responses->held_max = config.tail_bytes + responses->max;
+    producer_pool_init(&broker->producers, broker->loop,
+                       &broker->coord.accounts.of[ACCOUNT_PRODUCERS]);
     directories_open(broker, &config);
 }
 
@@ -295,6 +297,7 @@ int broker_finish(struct broker *broker)
         replicas_release(&broker->replicas);
         server_free(broker->server);
         directories_free(broker);
+        producer_pool_release(&broker->producers);
         meta_free(broker->meta);
     }
     metrics_release(&broker->metrics);

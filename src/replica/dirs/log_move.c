@@ -205,7 +205,9 @@ static int move_append(struct log_move *move, const struct chain *batches)
     int64_t from = log_end(move->copy);
     chain_copy(batches, buf_reserve(&bytes, batches->len));
     bytes.len = batches->len;
-    struct log_append append = { .batches = buf_bytes(&bytes), .log_append_ms = -1 };
+    struct log_append append = { .batches = buf_bytes(&bytes),
+                                 .history_end = INT64_MAX,
+                                 .log_append_ms = -1 };
     int error = log_append(move->copy, &append);
     if (error == 0) {
         const struct copy_piece piece = { bytes.len, log_end(move->copy) - from,

@@ -88,10 +88,13 @@ static void fetcher_resign(struct partition *p)
     }
 }
 
-static bool append_fetched(struct partition *p, struct bytes records)
+static bool append_fetched(struct partition *p, struct bytes records, int64_t high_watermark)
 {
     check(p->role == PARTITION_FOLLOWER); /* rule 10 */
-    struct log_append append = { .batches = records, .log_append_ms = -1 };
+    struct log_append append = { .batches = records,
+                                 .is_foreign = p->was_mirrored && mirrored_is_read_only(p),
+                                 .history_end = high_watermark,
+                                 .log_append_ms = -1 };
     int error = log_append(p->log, &append);
     if (error == 0) {
         p->replicas->replicated_in += records.len;
@@ -131,7 +134,7 @@ static bool handle_records(struct partition *p, const struct fetch_response_part
     if (p->topic->config.log.compact && log_end(p->log) < from->high_watermark) {
         log_note_compaction(p->log, records, from->high_watermark);
     }
-    return append_fetched(p, records);
+    return append_fetched(p, records, from->high_watermark);
 }
 
 void fetcher_drop_refused(struct partition *p)
@@ -149,7 +152,7 @@ void fetcher_retry(struct partition *p)
     p->following.refused = (struct buf){ 0 };
     if (refused.len == 0) {
         fetcher_request(p);
-    } else if (append_fetched(p, buf_bytes(&refused))) {
+    } else if (append_fetched(p, buf_bytes(&refused), p->following.leader_high_watermark)) {
         fetcher_request(p);
         fetcher_choose_stream(p, refused.len, log_end(p->log) - end);
     }
@@ -186,7 +189,7 @@ static void backup_read_done(struct backup_read *read, int error)
     read->batches = (struct buf){ 0 };
     if (error != 0 || !batches_continue_log(p, buf_bytes(&batches))) {
         fetcher_request_later(p, BROKEN_MS);
-    } else if (append_fetched(p, buf_bytes(&batches))) {
+    } else if (append_fetched(p, buf_bytes(&batches), INT64_MAX)) {
         if (from != following->restored_end) { /* one message for consecutive reads */
             diag_warn(p->replicas->diag, DIAG_REPLICA,
                       "the leader cannot read some records; restoring them from this replica's "

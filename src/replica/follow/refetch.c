@@ -84,7 +84,9 @@ static void leave_backup(struct partition *p)
 static void backup_restored(struct backup_read *read, int error)
 {
     struct partition *p = container_of(read, struct partition, following.backup);
-    struct log_append append = { .batches = buf_bytes(&read->batches), .log_append_ms = -1 };
+    struct log_append append = { .batches = buf_bytes(&read->batches),
+                                 .history_end = INT64_MAX,
+                                 .log_append_ms = -1 };
     if (error != 0) {
         leave_backup(p);
     } else {

@@ -96,7 +96,7 @@ void recovery_add_batch(const struct recovery *r, struct log *log, const struct 
     }
     segment_add(log_last_segment(log), &log->config, b, batch_last_offset(b), r->now_ms);
     log_apply_txn(log, b);
-    log_apply_batch(log, b, r->now_ms);
+    log_apply_batch(log, b, BATCH_FRESH, r->now_ms);
     log->end = log->durable_end = batch_last_offset(b) + 1;
 }
 

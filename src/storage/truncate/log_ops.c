@@ -140,7 +140,7 @@ static void apply_tail(struct log_op *op)
         while (rest.len > 0) {
             check(batch_parse(rest, &b) == KAFKA_NONE);
             if (batch_changes_producers(&b)) {
-                producers_apply(log_producers(log), &b, now_ms);
+                log_apply_producer(log, &b, BATCH_FRESH, now_ms);
             }
             if (segment != NULL && b.base_offset >= segment->base &&
                 batch_newest(&b) > segment->max_timestamp) {

@@ -28,6 +28,7 @@ struct client_link {
     int32_t correlation_id;
     struct timer patience; /* of the oldest call */
     bool closing;
+    bool is_introduced; /* it has sent ApiVersions */
 };
 
 static void client_ended(struct machine *machine)
@@ -52,7 +53,9 @@ struct machine *client_machine(const char *name)
 
 void client_init(struct client *client, struct machine *machine, unsigned n_nodes)
 {
-    *client = (struct client){ .machine = machine, .cluster = 'n', .n_nodes = n_nodes };
+    *client = (struct client){
+        .machine = machine, .cluster = 'n', .software = "librdkafka", .n_nodes = n_nodes
+    };
 }
 
 static void be_patient(struct client_link *link)
@@ -177,17 +180,16 @@ static struct client_link *link_to(struct client *client, unsigned node)
     return link;
 }
 
-void client_ask(struct client *client, unsigned node, const struct wire_api *api, int16_t version,
-                const void *request, uint64_t timeout_ns, client_answer *done, void *arg)
+static void link_ask(struct client_link *link, const struct wire_api *api, int16_t version,
+                     const void *request, uint64_t timeout_ns, client_answer *done, void *arg)
 {
-    struct client_link *link = link_to(client, node);
     struct call *call = mem_zalloc(sizeof *call);
     struct chain out = { 0 };
     call->api = api;
     call->version = version;
     call->correlation_id = ++link->correlation_id;
     call->asked_ns = world->now_ns;
-    call->give_up_ns = loop_now_ns(client->machine->loop) + timeout_ns;
+    call->give_up_ns = loop_now_ns(link->client->machine->loop) + timeout_ns;
     call->done = done;
     call->arg = arg;
     list_push_back(&link->calls, &call->link);
@@ -202,8 +204,28 @@ void client_ask(struct client *client, unsigned node, const struct wire_api *api
     };
     frame_put_request(&out, api, &header, request);
     stream_send(link->stream, &out);
-    client->n_requests++;
+    link->client->n_requests++;
     be_patient(link);
+}
+
+static void link_introduced(void *arg, const void *response)
+{
+    (void)arg;
+    (void)response;
+}
+
+void client_ask(struct client *client, unsigned node, const struct wire_api *api, int16_t version,
+                const void *request, uint64_t timeout_ns, client_answer *done, void *arg)
+{
+    struct client_link *link = link_to(client, node);
+    if (api == &wire_produce && !link->is_introduced) {
+        struct api_versions_request hello = api_versions_request_default;
+        hello.client_software_name = text_of(client->software);
+        hello.client_software_version = text_of("1");
+        link->is_introduced = true;
+        link_ask(link, &wire_api_versions, 3, &hello, timeout_ns, link_introduced, NULL);
+    }
+    link_ask(link, api, version, request, timeout_ns, done, arg);
 }
 
 void client_drop(struct client *client, unsigned node)

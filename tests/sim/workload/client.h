@@ -20,7 +20,8 @@ typedef void client_answer(void *arg, const void *response);
 
 struct client {
     struct machine *machine;
-    char cluster; /* as for node_init(); 'n' at first */
+    char cluster;         /* as for node_init(); 'n' at first */
+    const char *software; /* the name that producing connections report; "librdkafka" at first */
     unsigned n_nodes;
     struct client_link *links[CLIENT_NODES_MAX]; /* NULL: not connected */
     uint64_t n_requests, n_failed;

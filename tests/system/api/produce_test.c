@@ -376,10 +376,19 @@ static struct produce_response_partition *send_sequence(struct client *client, i
     return send_in(client, 9, producer, epoch, sequence);
 }
 
+static void introduce(struct client *client, int16_t version, const char *software)
+{
+    struct api_versions_request in = api_versions_request_default;
+    in.client_software_name = text_of(software);
+    in.client_software_version = text_of("1");
+    assert_error(CALL(client, api_versions, version, &in)->error, KAFKA_NONE);
+}
+
 static void a_batch_sent_again_is_answered_with_its_first_offset(void **state)
 {
     struct client client;
     client_open(&client, *state);
+    introduce(&client, 3, "librdkafka");
     make_topic(&client, "sequences", 1, NULL);
     int64_t id = new_producer(&client, 4), first = -1;
     for (int32_t i = 0; i < 7; i++) {
@@ -435,6 +444,7 @@ static void a_producer_that_the_partition_does_not_know_any_more_goes_on(void **
     daemon_init(&daemon);
     daemon_start(&daemon, SETTINGS);
     client_open(&client, &daemon);
+    introduce(&client, 3, "librdkafka");
     for (size_t i = 0; i < countof(VERSIONS); i++) {
         int64_t id = new_producer(&client, 4);
         make_topic(&client, "sequences", 1, NULL);
@@ -442,7 +452,7 @@ static void a_producer_that_the_partition_does_not_know_any_more_goes_on(void **
         while (count_known_producers(&client) > 0) {
             usleep(10 * 1000);
         }
-        send_twice(&client, VERSIONS[i], id, 1);
+        assert_error(send_in(&client, VERSIONS[i], id, 0, 1)->error, KAFKA_NONE);
         assert_error(CALL(&client, delete_topics, 5, &gone)->topics->error, KAFKA_NONE);
         make_topic(&client, "sequences", 1, NULL);
         send_twice(&client, VERSIONS[i], id, 2);
@@ -453,7 +463,6 @@ static void a_producer_that_the_partition_does_not_know_any_more_goes_on(void **
     daemon_release(&daemon);
 }
 
-/* librdkafka takes the acknowledgement of a batch for that of all earlier ones. */
 static void a_batch_waits_for_one_that_came_before_its_topic(void **state)
 {
     struct daemon daemon;
@@ -462,10 +471,11 @@ static void a_batch_waits_for_one_that_came_before_its_topic(void **state)
     daemon_init(&daemon);
     daemon_start(&daemon, NULL);
     client_open(&client, &daemon);
+    introduce(&client, 3, "apache-kafka-java");
     int64_t id = new_producer(&client, 4);
     assert_error(send_in(&client, 9, id, 0, 0)->error, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     make_topic(&client, "sequences", 1, NULL);
-    send_twice(&client, 9, new_producer(&client, 4), 7);
+    assert_error(send_in(&client, 9, new_producer(&client, 4), 0, 7)->error, KAFKA_NONE);
     assert_error(send_in(&client, 9, id, 0, 1)->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     assert_int_equal(send_in(&client, 9, id, 0, 0)->base_offset, 1);
     assert_int_equal(send_in(&client, 9, id, 0, 1)->base_offset, 2);
@@ -489,6 +499,8 @@ static void a_batch_never_passes_a_damaged_batch(void **state)
     struct client client, other;
     client_open(&client, *state);
     client_open(&other, *state);
+    introduce(&client, 3, "librdkafka");
+    introduce(&other, 3, "librdkafka");
     make_topic(&client, "flipped", 1, NULL);
     int64_t id = new_producer(&client, 4);
     for (size_t i = 0; i < countof(PLACES); i++) {
@@ -503,28 +515,69 @@ static void a_batch_never_passes_a_damaged_batch(void **state)
     client_close(&client);
 }
 
-/* librdkafka speaks Produce 7 too, after ApiVersions 0 or 3. */
-static void only_the_versions_of_kafkajs_need_no_rewind(void **state)
+static int16_t send_to(struct client *client, const char *topic, int64_t id, int32_t sequence)
 {
-    for (int16_t version = -1; version <= 3; version++) {
+    struct bytes batch = batch_of(client, CODEC_NONE, NULL, "value", now_ms(), id, 0, sequence);
+    return produce(client, 7, topic, 0, -1, batch)->error;
+}
+
+static void only_what_may_be_librdkafka_rewinds_without_evidence(void **state)
+{
+    static const struct {
+        const char *software;
+        int16_t version; /* of ApiVersions; -1: none */
+        bool rewinds;
+    } CLIENTS[] = {
+        { "", -1, false },
+        { "", 0, true },
+        { "", 2, false },
+        { "librdkafka", 3, true },
+        { "ClickHouse", 3, true },
+        { "sarama", 3, false },
+        { "platformatic-kafka", 3, false },
+        { "apache-kafka-java", 4, false },
+    };
+    for (size_t i = 0; i < countof(CLIENTS); i++) {
         struct client client;
         client_open(&client, *state);
-        if (version < 0) {
+        if (CLIENTS[i].version < 0) {
             make_topic(&client, "forgotten", 1, NULL);
         } else {
-            struct api_versions_request in = api_versions_request_default;
-            in.client_software_name = in.client_software_version = text_of("1");
-            assert_error(CALL(&client, api_versions, version, &in)->error, KAFKA_NONE);
+            introduce(&client, CLIENTS[i].version, CLIENTS[i].software);
         }
         int64_t id = new_producer(&client, 4);
-        struct bytes batch = batch_of(&client, CODEC_NONE, NULL, "value", now_ms(), id, 0, 5);
-        assert_error(produce(&client, 7, "forgotten", 0, -1, batch)->error,
-                     version < 0 || version == 2 ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER);
-        batch = batch_of(&client, CODEC_NONE, NULL, "value", now_ms(), id, 0, 9);
-        assert_error(produce(&client, 7, "forgotten", 0, -1, batch)->error,
-                     KAFKA_NOT_LEADER_OR_FOLLOWER);
+        bool rewinds = CLIENTS[i].rewinds;
+        assert_error(send_to(&client, "forgotten", id, 5),
+                     rewinds ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_NONE);
+        assert_error(send_to(&client, "forgotten", id, 9),
+                     rewinds ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
         client_close(&client);
     }
+}
+
+static void a_refusal_is_evidence_of_a_gap(void **state)
+{
+    enum { PRODUCERS = 40, FIRST_ID = 1000000 };
+    struct client client, other;
+    client_open(&client, *state);
+    client_open(&other, *state);
+    introduce(&client, 3, "apache-kafka-java");
+    make_topic(&client, "overtaken", 1, NULL);
+    for (int64_t id = FIRST_ID; id < FIRST_ID + PRODUCERS; id++) {
+        struct bytes batch = batch_of(&client, CODEC_NONE, NULL, "value", now_ms(), id, 0, 0);
+        ((uint8_t *)batch.data)[batch.len - 1] ^= 1;
+        assert_error(produce(&other, 7, "overtaken", 0, -1, batch)->error, KAFKA_CORRUPT_MESSAGE);
+    }
+    for (int64_t id = FIRST_ID; id < FIRST_ID + PRODUCERS; id++) {
+        assert_error(send_to(&client, "overtaken", id, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+        assert_error(send_to(&client, "overtaken", id, 2), KAFKA_NOT_LEADER_OR_FOLLOWER);
+        /* Every second producer has given up its first batch. */
+        for (int32_t sequence = (int32_t)(id % 2); sequence <= 2; sequence++) {
+            assert_error(send_to(&client, "overtaken", id, sequence), KAFKA_NONE);
+        }
+    }
+    client_close(&other);
+    client_close(&client);
 }
 
 static void duplicates_are_still_known_after_kill_9(void **state)
@@ -616,7 +669,8 @@ int main(void)
         cmocka_unit_test(a_producer_that_the_partition_does_not_know_any_more_goes_on),
         cmocka_unit_test(a_batch_waits_for_one_that_came_before_its_topic),
         cmocka_unit_test(a_batch_never_passes_a_damaged_batch),
-        cmocka_unit_test(only_the_versions_of_kafkajs_need_no_rewind),
+        cmocka_unit_test(only_what_may_be_librdkafka_rewinds_without_evidence),
+        cmocka_unit_test(a_refusal_is_evidence_of_a_gap),
         cmocka_unit_test(duplicates_are_still_known_after_kill_9),
     };
     return cmocka_run_group_tests(tests, start_daemon, stop_daemon);

@@ -52,6 +52,9 @@ set_tests_properties(clients/kafka_scripts PROPERTIES ENVIRONMENT
                      "CHRONIKCTL=$<TARGET_FILE:chronikctl>")
 client_test(every_client ${CMAKE_CURRENT_SOURCE_DIR}/every_client)
 set_tests_properties(clients/every_client PROPERTIES TIMEOUT 7200) # builds them, too
+client_test(producer_faults ${CMAKE_CURRENT_SOURCE_DIR}/every_client --faults Java franz-go
+            "sarama 1.45" @platformatic/kafka confluent-kafka-python)
+set_tests_properties(clients/producer_faults PROPERTIES TIMEOUT 3600)
 client_test(consumer_protocol ${CMAKE_CURRENT_SOURCE_DIR}/consumer_protocol_test)
 set_tests_properties(clients/consumer_protocol PROPERTIES TIMEOUT 3600)
 client_test(compare_with_kafka ${CMAKE_CURRENT_SOURCE_DIR}/compare_with_kafka)

@@ -54,12 +54,12 @@ static void ask_producers(struct checker *c)
     for (size_t i = 0; i < n; i++) {
         struct batch b;
         check(batch_parse(buf_bytes(&c->window[i]), &b) == KAFKA_NONE);
-        struct producer_verdict verdict = producers_decide(log_producers(c->log), &b);
-        if (!verdict.duplicate || verdict.base_offset != b.base_offset ||
+        struct producer_match verdict = producers_match(log_producers(c->log), WHOLE_LOG, &b);
+        if (verdict.standing != STANDING_DUPLICATE || verdict.base_offset != b.base_offset ||
             verdict.last_offset != batch_last_offset(&b)) {
             say_wrong(c, "not known again", b.base_offset);
         }
-        c->n_known += verdict.duplicate;
+        c->n_known += verdict.standing == STANDING_DUPLICATE;
     }
     c->n_window = 0;
     c->producer_id = -1;

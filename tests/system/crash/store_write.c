@@ -104,8 +104,8 @@ static void append(struct written_log *l)
                                  .log_append_ms = -1 };
     struct batch b;
     check(batch_parse(append.batches, &b) == KAFKA_NONE);
-    struct producer_verdict verdict = producers_decide(log_producers(l->log), &b);
-    check(verdict.error == KAFKA_NONE && !verdict.duplicate);
+    struct producer_match verdict = producers_match(log_producers(l->log), WHOLE_LOG, &b);
+    check(standing_error(verdict.standing) == KAFKA_NONE && verdict.standing != STANDING_DUPLICATE);
     if (log_append(l->log, &append) != 0) {
         return;
     }

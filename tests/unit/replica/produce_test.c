@@ -159,6 +159,22 @@ static void an_unknown_producer_begins_with_its_oldest_batch(void **state)
     end();
 }
 
+static void an_orderly_client_rewinds_only_after_a_failover(void **state)
+{
+    (void)state;
+    begin(true);
+    fx.family = FAMILY_ORDERLY;
+    assert_int_equal(send_one(1, 7, 4), KAFKA_NONE);
+    change(&fx, 2, "2");
+    tell_all(&fx);
+    run_durable(&fx, 2);
+    assert_int_equal(send_one(2, 8, 0), KAFKA_NONE);
+    assert_int_equal(send_one(2, 9, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_ms(&fx, PRODUCER_RETRY_MS);
+    assert_int_equal(send_one(2, 10, 1), KAFKA_NONE);
+    end();
+}
+
 /* The last records were lost with their leader. A known producer learns that from its retry, and
  * begins another epoch; an unknown producer continues. */
 static void after_a_loss_producers_go_on(void **state)
@@ -533,6 +549,7 @@ int main(void)
         cmocka_unit_test(time_does_not_close_a_gap),
         cmocka_unit_test(a_gap_after_an_expired_batch_counts_only_without_compaction),
         cmocka_unit_test(an_unknown_producer_begins_with_its_oldest_batch),
+        cmocka_unit_test(an_orderly_client_rewinds_only_after_a_failover),
         cmocka_unit_test(after_a_loss_producers_go_on),
         cmocka_unit_test(each_acks_waits_for_what_it_asks_for),
         cmocka_unit_test(waits_are_answered_at_once_when_the_leader_changes),

@@ -427,9 +427,12 @@ static void start_node(struct replica_fixture *fx, int32_t id)
     const struct store_config config = { .tail_bytes = MIB(8),
                                          .journal_chunk_bytes = MIB(2),
                                          .journal_bytes_max = MIB(64),
+                                         .producers = &node->producers,
                                          .write_age_ns = NS_PER_MS,
                                          .checkpoint_idle_ns = 20 * NS_PER_MS };
     node->opened = node->closed = false;
+    accounts_init(&node->accounts, MIB(64));
+    producer_pool_init(&node->producers, fx->loop, &node->accounts.of[ACCOUNT_PRODUCERS]);
     node->meta = (struct meta){ .image = fx->image };
     replicas_init(&node->replicas, fx->loop, &fx->diag, id, &fx->file);
     node->replicas.fetch_max_bytes = 64 * 1024;
@@ -473,6 +476,7 @@ static void stop_node(struct replica_fixture *fx, int32_t id)
         loop_run(fx->loop);
     }
     store_free(node->store);
+    producer_pool_release(&node->producers);
     node->store = NULL;
 }
 
@@ -496,7 +500,9 @@ void replica_fixture_init(struct replica_fixture *fx, int min_isr)
 {
     alarm(HANGS_S);
     char value[2] = { (char)('0' + min_isr), 0 };
-    *fx = (struct replica_fixture){ .loop = leap_loop_new(), .dir = test_dir() };
+    *fx = (struct replica_fixture){ .family = FAMILY_CUMULATIVE,
+                                    .loop = leap_loop_new(),
+                                    .dir = test_dir() };
     config_set_put(&fx->file, text_of("min.insync.replicas"), text_of(value));
     fx->image = image_with_brokers(NODES, NULL);
     diag_init(&fx->diag, DIAG_INFO, note_said);
@@ -651,9 +657,11 @@ void send_batch(struct replica_fixture *fx, int32_t id, struct sent *sent, int16
 {
     *sent = (struct sent){ .bytes = make_batch(fx, 1, 32, producer, sequence) };
     assert_int_equal(batch_parse(buf_bytes(&sent->bytes), &sent->batch), KAFKA_NONE);
-    sent->produce = (struct produce){
-        .batch = &sent->batch, .acks = acks, .is_rewind = fx->rewinds, .done = produced
-    };
+    sent->produce = (struct produce){ .batch = &sent->batch,
+                                      .acks = acks,
+                                      .family = fx->family,
+                                      .is_rewind = fx->rewinds,
+                                      .done = produced };
     list_init(&sent->produce.link);
     enum produce_outcome outcome = partition_produce(partition_at(fx, id), &sent->produce);
     assert_int_not_equal(outcome, PRODUCE_NO_ROOM);

@@ -37,6 +37,8 @@ struct node {
     char *dir;
     struct store *store;
     struct stores stores;
+    struct accounts accounts;
+    struct producer_pool producers;
     struct meta meta;
     struct replicas replicas;
     bool opened, closed;
@@ -55,7 +57,8 @@ struct line {
 };
 
 struct replica_fixture {
-    bool rewinds; /* send_batch() marks its batch as a rewind */
+    enum client_family family; /* of send_batch(); FAMILY_CUMULATIVE at first */
+    bool rewinds;              /* send_batch() marks its batch as a rewind */
     struct loop *loop;
     struct diag diag;
     char *dir;

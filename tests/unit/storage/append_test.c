@@ -450,8 +450,8 @@ static void producers_are_known_after_every_kind_of_restart(void **state)
             struct buf raw = fixture_batch_producer(fx, 0, 2, 10, producer, (int32_t)round * 2);
             struct batch b;
             assert_int_equal(batch_parse(buf_bytes(&raw), &b), KAFKA_NONE);
-            struct producer_verdict verdict = producers_decide(log_producers(fx->log), &b);
-            assert_true(verdict.duplicate);
+            struct producer_match verdict = producers_match(log_producers(fx->log), WHOLE_LOG, &b);
+            assert_true(verdict.standing == STANDING_DUPLICATE);
             assert_int_equal(verdict.base_offset, round * 200 + producer * 2);
             buf_release(&raw);
         }

@@ -330,9 +330,11 @@ static void compare_producers(struct world *w)
         for (unsigned i = 0; i < WINDOW; i++) {
             if (w->sent[p][i].batch.len > 0) {
                 assert_int_equal(batch_parse(buf_bytes(&w->sent[p][i].batch), &b), KAFKA_NONE);
-                struct producer_verdict verdict = producers_decide(&learnt, &b);
-                assert_int_equal(verdict.duplicate, may_come_again(&learnt, &b));
-                assert_true(!verdict.duplicate || verdict.base_offset == b.base_offset);
+                struct producer_match verdict = producers_match(&learnt, WHOLE_LOG, &b);
+                assert_int_equal(verdict.standing == STANDING_DUPLICATE,
+                                 may_come_again(&learnt, &b));
+                assert_true(verdict.standing != STANDING_DUPLICATE ||
+                            verdict.base_offset == b.base_offset);
             }
         }
     }
@@ -457,9 +459,9 @@ static void a_producer_is_known_when_its_last_batches_are_cut(void **state)
     }
     b = add_one(&w, 0, 2 + WINDOW);
     b.base_sequence = 2;
-    struct producer_verdict verdict = producers_decide(&left, &b);
-    assert_false(verdict.begins_late);
-    assert_int_equal(verdict.error, KAFKA_NONE);
+    struct producer_match verdict = producers_match(&left, WHOLE_LOG, &b);
+    assert_false(verdict.standing == STANDING_UNKNOWN);
+    assert_int_equal(standing_error(verdict.standing), KAFKA_NONE);
     compaction_release(&c);
     producers_release(&left);
     producers_release(&w.producers);

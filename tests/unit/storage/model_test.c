@@ -187,8 +187,8 @@ static void check_producers(struct world *w, unsigned i)
             fixture_batch_producer(&w->fx, b->first, b->n, 8, b->producer, b->sequence);
         struct batch batch;
         assert_int_equal(batch_parse(buf_bytes(&raw), &batch), KAFKA_NONE);
-        struct producer_verdict verdict = producers_decide(log_producers(log), &batch);
-        if (!verdict.duplicate) {
+        struct producer_match verdict = producers_match(log_producers(log), WHOLE_LOG, &batch);
+        if (verdict.standing != STANDING_DUPLICATE) {
             fail_msg("log %u: producer %d does not know sequence %d at offset %lld, number %u back",
                      i, (int)b->producer, (int)b->sequence, (long long)b->base, seen[b->producer]);
         }

@@ -448,9 +448,9 @@ static int64_t original_of(struct fixture *fx, struct producers *table, int64_t 
 {
     struct batch batch;
     struct buf bytes = batch_of(fx, id, sequence, 0, &batch);
-    struct producer_verdict verdict = producers_decide(table, &batch);
+    struct producer_match verdict = producers_match(table, WHOLE_LOG, &batch);
     buf_release(&bytes);
-    return verdict.duplicate ? verdict.base_offset : -1;
+    return verdict.standing == STANDING_DUPLICATE ? verdict.base_offset : -1;
 }
 
 static bool start_is_durable(struct fixture *fx)

@@ -59,11 +59,11 @@ static struct batch make(struct batch_builder *builder, const struct write *w, i
     return b;
 }
 
-static struct producer_verdict decide(const struct producers *producers, struct write w)
+static struct producer_match decide(const struct producers *producers, struct write w)
 {
     struct batch_builder builder;
     struct batch b = make(&builder, &w, 0);
-    struct producer_verdict verdict = producers_decide(producers, &b);
+    struct producer_match verdict = producers_match(producers, WHOLE_LOG, &b);
     batch_builder_release(&builder);
     return verdict;
 }
@@ -78,9 +78,9 @@ static void apply(struct producers *producers, struct write w, int64_t offset, i
 
 static int error_of(const struct producers *producers, struct write w)
 {
-    struct producer_verdict verdict = decide(producers, w);
-    assert_false(verdict.duplicate);
-    return verdict.error;
+    struct producer_match verdict = decide(producers, w);
+    assert_false(verdict.standing == STANDING_DUPLICATE);
+    return standing_error(verdict.standing);
 }
 
 /* ---- single rules --------------------------------------------------------------------------- */
@@ -106,9 +106,9 @@ static void the_five_last_batches_are_known_again(void **state)
         apply(&producers, (struct write){ 7, 0, i * 10, 10, .timestamp = i }, 100 + i * 10, 0);
     }
     for (int i = 2; i < 7; i++) {
-        struct producer_verdict v = decide(&producers, data(7, 0, i * 10, 10));
-        assert_int_equal(v.error, KAFKA_NONE);
-        assert_true(v.duplicate);
+        struct producer_match v = decide(&producers, data(7, 0, i * 10, 10));
+        assert_int_equal(standing_error(v.standing), KAFKA_NONE);
+        assert_true(v.standing == STANDING_DUPLICATE);
         assert_int_equal(v.base_offset, 100 + i * 10);
         assert_int_equal(v.last_offset, 109 + i * 10);
         assert_int_equal(v.timestamp, i);
@@ -127,8 +127,8 @@ static void sequences_wrap_to_zero(void **state)
     struct producers producers;
     producers_init(&producers, 1);
     apply(&producers, data(7, 0, INT32_MAX - 1, 5), 100, 0); /* up to sequence 2 */
-    struct producer_verdict v = decide(&producers, data(7, 0, INT32_MAX - 1, 5));
-    assert_true(v.duplicate);
+    struct producer_match v = decide(&producers, data(7, 0, INT32_MAX - 1, 5));
+    assert_true(v.standing == STANDING_DUPLICATE);
     assert_int_equal(v.base_offset, 100);
     assert_int_equal(error_of(&producers, data(7, 0, 3, 1)), KAFKA_NONE);
     assert_int_equal(error_of(&producers, data(7, 0, 2, 1)), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
@@ -161,7 +161,7 @@ static void markers_end_transactions_and_begin_epochs(void **state)
     producers_init(&producers, 1);
     first.transactional = true;
     apply(&producers, first, 0, 0);
-    assert_true(decide(&producers, first).duplicate);
+    assert_true(decide(&producers, first).standing == STANDING_DUPLICATE);
     assert_true(producers_in_txn(&producers, 7, 3));
     assert_false(producers_in_txn(&producers, 7, 2));
     assert_int_equal(error_of(&producers, data(7, 3, 42, 1)), KAFKA_INVALID_TXN_STATE);
@@ -214,14 +214,14 @@ static void a_reset_drops_all_producers_and_earlier_seeds(void **state)
     producers_init(&seed, 1);
     apply(&producers, data(7, 0, 0, 1), 0, 0);
     producers_copy_below(&producers, 1, SIZE_MAX, NULL, 0, &seed);
-    assert_true(decide(&producers, data(7, 0, 0, 1)).duplicate);
+    assert_true(decide(&producers, data(7, 0, 0, 1)).standing == STANDING_DUPLICATE);
 
     batch_builder_init(&builder);
     builder.base_offset = 1;
     assert_int_equal(batch_parse(batch_build_reset(&builder, 0, 0), &reset), KAFKA_NONE);
     producers_apply(&producers, &reset, 0);
     producers_fill_below(&producers, &seed, 1);
-    assert_true(decide(&producers, data(7, 0, 1, 1)).begins_late);
+    assert_true(decide(&producers, data(7, 0, 1, 1)).standing == STANDING_UNKNOWN);
 
     reset.attributes = 0; /* a client's record with the same key */
     assert_false(batch_is_reset(&reset));
@@ -258,11 +258,10 @@ static void deciding_from_an_offset_equals_a_reset_there(void **state)
             w.marker |= offset == OWN_START - 1;
             struct batch b = make(&builder, &w, offset);
             if (offset >= OWN_START) {
-                struct producer_verdict got = producers_decide_from(&all, OWN_START, &b),
-                                        wanted = producers_decide(&own, &b);
-                assert_int_equal(got.error, wanted.error);
-                assert_int_equal(got.duplicate, wanted.duplicate);
-                assert_int_equal(got.is_unknown, wanted.is_unknown);
+                struct producer_match got = producers_match(
+                                          &all, (struct producer_scope){ .start = OWN_START }, &b),
+                                      wanted = producers_match(&own, WHOLE_LOG, &b);
+                assert_int_equal(got.standing, wanted.standing);
                 producers_apply(&own, &b, 0);
             }
             producers_apply(&all, &b, 0);
@@ -291,7 +290,7 @@ static void a_seed_does_not_bring_back_a_truncated_marker(void **state)
     apply(&producers, w, 20, 0);
     producers_fill_below(&producers, &seed, 10);
     assert_true(producers_in_txn(&producers, 7, 3));
-    assert_true(decide(&producers, w).duplicate);
+    assert_true(decide(&producers, w).standing == STANDING_DUPLICATE);
     producers_release(&producers);
     producers_release(&seed);
 }
@@ -343,59 +342,13 @@ static void a_producer_outlasts_the_correction_of_a_slow_clock(void **state)
     apply(&producers, w, 0, 1000);
     producers_expire(&producers, 3000, 100); /* still behind */
     producers_expire(&producers, 5099, 100);
-    assert_true(decide(&producers, w).duplicate);
+    assert_true(decide(&producers, w).standing == STANDING_DUPLICATE);
     producers_expire(&producers, 5100, 100);
     assert_int_equal(producers_count(&producers), 0);
     producers_release(&producers);
 }
 
 /* ---- the files --------------------------------------------------------------------------------*/
-
-static bool knows(const struct producers *producers, int64_t id)
-{
-    return !decide(producers, data(id, 0, 1, 1)).begins_late;
-}
-
-static void without_memory_the_longest_silent_are_forgotten(void **state)
-{
-    enum { MINUTE_MS = 60000, N = 100 };
-    struct producers producers;
-    struct accounts accounts;
-    (void)state;
-    accounts_init(&accounts, 0);
-    struct account *account = &accounts.of[ACCOUNT_PRODUCERS];
-    producers_init(&producers, 1);
-    apply(&producers, (struct write){ .producer_id = 0, .count = 1, .transactional = true }, 0, 0);
-    for (int64_t id = 1; id < N; id++) {
-        apply(&producers, data(id, 0, 0, 1), id, id * MINUTE_MS);
-    }
-    producers_count_in(&producers, account, text_of("t"));
-    account->max = account->known_max = account->used;
-    producers_evict(&producers, N * MINUTE_MS);
-    assert_int_equal(producers_count(&producers), N);
-    account->max = account->used / 2;
-    for (int i = 0; i < N; i++) {
-        producers_evict(&producers, N * MINUTE_MS);
-    }
-    assert_in_range(producers_count(&producers), N / 2 - 1, N / 2);
-    assert_int_equal(account->refused_total, N - producers_count(&producers));
-    assert_true(knows(&producers, 0)); /* in a transaction */
-    assert_false(knows(&producers, 1));
-    assert_true(knows(&producers, N - 1));
-    account->max = 0;
-    account->known_max = account->used;
-    for (int i = 0; i < N; i++) {
-        producers_evict(&producers, (N / 2 + 10) * MINUTE_MS);
-    }
-    assert_true(knows(&producers, N / 2 + 10)); /* it may send again */
-    account->known_max = 0;
-    for (int i = 0; i < N; i++) {
-        producers_evict(&producers, N * MINUTE_MS);
-    }
-    assert_int_equal(producers_count(&producers), 16);
-    producers_release(&producers);
-    assert_int_equal(account->used, 0);
-}
 
 static void snapshots_have_kafkas_bytes(void **state)
 {
@@ -454,9 +407,9 @@ static void damaged_files_are_refused(void **state)
         assert_int_equal(producers_decode_window(&copy, bytes_of(window.data, i)), -EINVAL);
         window.data[i] ^= 0x10;
     }
-    assert_false(decide(&copy, data(7, 3, 1, 1)).duplicate);
+    assert_false(decide(&copy, data(7, 3, 1, 1)).standing == STANDING_DUPLICATE);
     assert_int_equal(producers_decode_window(&copy, buf_bytes(&window)), 0);
-    assert_true(decide(&copy, data(7, 3, 1, 1)).duplicate);
+    assert_true(decide(&copy, data(7, 3, 1, 1)).standing == STANDING_DUPLICATE);
     buf_release(&snapshot);
     buf_release(&window);
     producers_release(&producers);
@@ -564,17 +517,17 @@ static void look_through(const struct model *m, int64_t producer_id, struct fact
     }
 }
 
-static struct producer_verdict refused(enum kafka_error error)
+static struct producer_match standing(enum batch_standing value)
 {
-    return (struct producer_verdict){ .error = error };
+    return (struct producer_match){ .standing = value };
 }
 
-static struct producer_verdict judge(const struct model *m, const struct write *w)
+static struct producer_match judge(const struct model *m, const struct write *w)
 {
     static struct facts f;
     look_through(m, w->producer_id, &f);
     if (!f.seen) {
-        return refused(KAFKA_NONE);
+        return standing(w->marker || w->sequence == 0 ? STANDING_FIRST : STANDING_UNKNOWN);
     }
     for (size_t i = f.n > 5 ? f.n - 5 : 0; i < f.n && !w->marker; i++) {
         const struct write *old = &m->log[f.batches[i]];
@@ -582,18 +535,18 @@ static struct producer_verdict judge(const struct model *m, const struct write *
         bool settled = w->transactional && !(f.open && f.batches[i] >= f.begun);
         if (w->epoch == old->epoch && w->sequence == old->sequence && w->count == old->count &&
             !settled) {
-            return (struct producer_verdict){ .duplicate = true,
-                                              .base_offset = base,
-                                              .last_offset = base + old->count - 1,
-                                              .timestamp = old->timestamp };
+            return (struct producer_match){ .standing = STANDING_DUPLICATE,
+                                            .base_offset = base,
+                                            .last_offset = base + old->count - 1,
+                                            .timestamp = old->timestamp };
         }
     }
     if (w->epoch < f.epoch) {
-        return refused(KAFKA_INVALID_PRODUCER_EPOCH);
+        return standing(STANDING_OLD_EPOCH);
     }
     if (w->marker) {
         bool fenced = w->coordinator_epoch < f.coordinator_epoch;
-        return refused(fenced ? KAFKA_TRANSACTION_COORDINATOR_FENCED : KAFKA_NONE);
+        return standing(fenced ? STANDING_OLD_COORDINATOR : STANDING_NEXT);
     }
     int32_t expected = 0;
     if (w->epoch == f.epoch && f.n > 0) {
@@ -601,11 +554,10 @@ static struct producer_verdict judge(const struct model *m, const struct write *
         expected = nth_sequence(last->sequence, last->count);
     }
     if (w->sequence != expected) {
-        struct producer_verdict verdict = refused(KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
-        verdict.gap = ((uint32_t)(w->sequence - expected) & INT32_MAX) < INT32_MAX / 2;
-        return verdict;
+        bool is_ahead = ((uint32_t)(w->sequence - expected) & INT32_MAX) < INT32_MAX / 2;
+        return standing(is_ahead ? STANDING_AHEAD : STANDING_BEHIND);
     }
-    return refused(f.open && !w->transactional ? KAFKA_INVALID_TXN_STATE : KAFKA_NONE);
+    return standing(f.open && !w->transactional ? STANDING_OUTSIDE_TXN : STANDING_NEXT);
 }
 
 /* A write that often makes sense: mostly the next one, or a repetition of one of the last eight. */
@@ -695,15 +647,17 @@ struct counts {
     unsigned appended, duplicates, old_epochs, fenced, out_of_order, txn_states, wraps, restarts;
 };
 
-static void count(struct counts *counts, struct producer_verdict v, const struct write *w)
+static void count(struct counts *counts, struct producer_match v, const struct write *w)
 {
-    counts->duplicates += v.duplicate;
-    counts->old_epochs += v.error == KAFKA_INVALID_PRODUCER_EPOCH;
-    counts->fenced += v.error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
-    counts->out_of_order += v.error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
-    counts->txn_states += v.error == KAFKA_INVALID_TXN_STATE;
-    counts->appended += v.error == KAFKA_NONE && !v.duplicate;
-    counts->wraps += v.error == KAFKA_NONE && nth_sequence(w->sequence, w->count) < w->sequence;
+    counts->duplicates += v.standing == STANDING_DUPLICATE;
+    counts->old_epochs += standing_error(v.standing) == KAFKA_INVALID_PRODUCER_EPOCH;
+    counts->fenced += standing_error(v.standing) == KAFKA_TRANSACTION_COORDINATOR_FENCED;
+    counts->out_of_order += standing_error(v.standing) == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    counts->txn_states += standing_error(v.standing) == KAFKA_INVALID_TXN_STATE;
+    counts->appended +=
+        standing_error(v.standing) == KAFKA_NONE && v.standing != STANDING_DUPLICATE;
+    counts->wraps += standing_error(v.standing) == KAFKA_NONE &&
+                     nth_sequence(w->sequence, w->count) < w->sequence;
 }
 
 static void history(uint64_t seed, struct counts *counts)
@@ -717,15 +671,14 @@ static void history(uint64_t seed, struct counts *counts)
     m.n = 0;
     for (unsigned step = 0; step < 400; step++) {
         struct write w = draw(&m, &prng);
-        struct producer_verdict expected = judge(&m, &w), got = decide(&producers, w);
+        struct producer_match expected = judge(&m, &w), got = decide(&producers, w);
         count(counts, expected, &w);
-        assert_int_equal(got.error, expected.error);
-        assert_int_equal(got.duplicate, expected.duplicate);
-        assert_int_equal(got.gap, expected.gap);
+        assert_int_equal(got.standing, expected.standing);
         assert_int_equal(got.base_offset, expected.base_offset);
         assert_int_equal(got.last_offset, expected.last_offset);
         assert_int_equal(got.timestamp, expected.timestamp);
-        if (expected.error == KAFKA_NONE && !expected.duplicate) {
+        if (standing_error(expected.standing) == KAFKA_NONE &&
+            expected.standing != STANDING_DUPLICATE) {
             m.log[m.n] = w;
             m.offset[m.n++] = end;
             apply(&producers, w, end, (int64_t)m.n);
@@ -793,7 +746,6 @@ int main(void)
         cmocka_unit_test(coordinators_write_without_sequences),
         cmocka_unit_test(producers_expire_by_the_time_of_the_append),
         cmocka_unit_test(a_producer_outlasts_the_correction_of_a_slow_clock),
-        cmocka_unit_test(without_memory_the_longest_silent_are_forgotten),
         cmocka_unit_test(snapshots_have_kafkas_bytes),
         cmocka_unit_test(damaged_files_are_refused),
         cmocka_unit_test(windows_of_other_snapshots_are_refused),

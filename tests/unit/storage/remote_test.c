@@ -197,8 +197,8 @@ static void expect_restarted(struct fixture *fx)
     struct buf bytes = fixture_batch_producer(fx, 0, 2, 20, 8, 0);
     struct batch batch;
     assert_int_equal(batch_parse(buf_bytes(&bytes), &batch), KAFKA_NONE);
-    struct producer_verdict verdict = producers_decide(log_producers(fx->log), &batch);
-    assert_true(verdict.duplicate);
+    struct producer_match verdict = producers_match(log_producers(fx->log), WHOLE_LOG, &batch);
+    assert_true(verdict.standing == STANDING_DUPLICATE);
     assert_int_equal(verdict.base_offset, 600);
     assert_int_equal(producers_count(log_producers(fx->log)), 1);
     assert_int_equal(log_start_offset(fx->log), 1000);

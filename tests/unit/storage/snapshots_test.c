@@ -62,7 +62,8 @@ static void expect_producers(struct fixture *fx, size_t n)
         struct buf raw = fixture_batch_producer(fx, 0, 1, 10, p, 0);
         struct batch b;
         assert_int_equal(batch_parse(buf_bytes(&raw), &b), KAFKA_NONE);
-        assert_true(producers_decide(log_producers(fx->log), &b).duplicate);
+        assert_true(producers_match(log_producers(fx->log), WHOLE_LOG, &b).standing ==
+                    STANDING_DUPLICATE);
         buf_release(&raw);
     }
 }

@@ -314,7 +314,8 @@ static bool knows_producer(struct fixture *fx, struct log *log, int number)
     struct buf raw = fixture_batch_producer(fx, 0, 1, 20, 1000 + number, 0);
     struct batch b;
     assert_int_equal(batch_parse(buf_bytes(&raw), &b), KAFKA_NONE);
-    bool duplicate = producers_decide(log_producers(log), &b).duplicate;
+    bool duplicate =
+        producers_match(log_producers(log), WHOLE_LOG, &b).standing == STANDING_DUPLICATE;
     buf_release(&raw);
     return duplicate;
 }
@@ -532,13 +533,13 @@ static void epochs_and_producers_are_cut_as_well(void **state)
         struct buf raw = fixture_batch_producer(fx, 0, 5, 20, 77, (int32_t)CUTS[i] - 5);
         struct batch b;
         assert_int_equal(batch_parse(buf_bytes(&raw), &b), KAFKA_NONE);
-        struct producer_verdict v = producers_decide(log_producers(fx->log), &b);
-        assert_true(v.duplicate);
+        struct producer_match v = producers_match(log_producers(fx->log), WHOLE_LOG, &b);
+        assert_true(v.standing == STANDING_DUPLICATE);
         assert_int_equal(v.base_offset, CUTS[i] - 5);
         b.base_sequence += 5;
-        v = producers_decide(log_producers(fx->log), &b);
-        assert_false(v.duplicate);
-        assert_int_equal(v.error, KAFKA_NONE);
+        v = producers_match(log_producers(fx->log), WHOLE_LOG, &b);
+        assert_false(v.standing == STANDING_DUPLICATE);
+        assert_int_equal(standing_error(v.standing), KAFKA_NONE);
         buf_release(&raw);
     }
     fixture_close(fx);
@@ -568,8 +569,8 @@ static void a_lost_window_is_worked_out_from_the_log(void **state)
     struct buf raw = fixture_batch_producer(fx, 0, 5, 20, 77, 190 - 25);
     struct batch b;
     assert_int_equal(batch_parse(buf_bytes(&raw), &b), KAFKA_NONE);
-    struct producer_verdict v = producers_decide(log_producers(fx->log), &b);
-    assert_true(v.duplicate);
+    struct producer_match v = producers_match(log_producers(fx->log), WHOLE_LOG, &b);
+    assert_true(v.standing == STANDING_DUPLICATE);
     assert_int_equal(v.base_offset, 190 - 25);
     buf_release(&raw);
     fixture_close(fx);
@@ -612,7 +613,8 @@ static void an_outdated_index_file_is_not_believed(void **state)
     struct buf raw = fixture_batch_producer(fx, 0, 1, 20, 77, 1);
     struct batch again;
     assert_int_equal(batch_parse(buf_bytes(&raw), &again), KAFKA_NONE);
-    assert_true(producers_decide(log_producers(fx->log), &again).duplicate);
+    assert_true(producers_match(log_producers(fx->log), WHOLE_LOG, &again).standing ==
+                STANDING_DUPLICATE);
     buf_release(&raw);
     buf_release(&segment);
     buf_release(&index);

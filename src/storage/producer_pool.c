@@ -1,0 +1,185 @@
+/* Finds the longest idle producer of a node.
+ *
+ * Each table lists its producers in the order of their last batch, and a heap orders the tables. A
+ * batch usually makes its table's longest idle producer younger. The key in the heap is therefore
+ * only a lower bound, which is corrected when the table reaches the top. */
+#include "internal.h"
+#include "producers_table.h"
+
+enum {
+    POOL_STEPS = 16,  /* of eviction for one batch, which adds at most one producer */
+    POOL_NEWEST = 16, /* see pool_active_ms() */
+    POOL_RETIRED_PART = 16,
+    POOL_RETIRED_MAX = 8 << 20, /* bytes */
+    POOL_SKEW_MS = 3600 * 1000, /* a timestamp that is further ahead is a producer's mistake */
+};
+
+/* The pool's clock begins late enough for every timestamp to have a time above 0. */
+static const uint64_t POOL_ORIGIN_MS = UINT64_C(1) << 63;
+
+void producer_pool_init(struct producer_pool *pool, struct loop *loop, struct account *account)
+{
+    *pool = (struct producer_pool){ .loop = loop, .account = account };
+    heap_init(&pool->tables);
+    fingerprints_init(&pool->retired, min_u64(account->max / POOL_RETIRED_PART, POOL_RETIRED_MAX));
+}
+
+void producer_pool_release(struct producer_pool *pool)
+{
+    check(pool->tables.n == 0);
+    heap_release(&pool->tables);
+    fingerprints_release(&pool->retired);
+}
+
+/* ---- idle times -------------------------------------------------------------------------------*/
+
+static uint64_t pool_now_ms(const struct producer_pool *pool)
+{
+    return POOL_ORIGIN_MS + loop_now_ns(pool->loop) / NS_PER_MS;
+}
+
+/* Converts a date to the pool's clock. A date in the future counts as the present. */
+static uint64_t pool_time_of(const struct producer_pool *pool, int64_t date_ms)
+{
+    return pool_now_ms(pool) - (uint64_t)max_i64(loop_wall_ms(pool->loop) - max_i64(date_ms, 0), 0);
+}
+
+/* Returns the last activity of the table's longest idle producer. The newest producers of a copied
+ * log count as active at the time of the copy, because they may be writing old timestamps. */
+static uint64_t pool_active_ms(const struct producers *table)
+{
+    uint64_t active_ms = producers_of_node(table->pooled.idlest)->active_ms;
+    return table->map.n > POOL_NEWEST ? active_ms : max_u64(active_ms, table->pooled.copied_ms);
+}
+
+void producer_pool_leave(struct producers *table)
+{
+    if (heap_contains(&table->pooled.node)) {
+        heap_remove(&table->pooled.pool->tables, &table->pooled.node);
+    }
+}
+
+/* Makes sure that the heap has the table with a key that is not too high. */
+static void pool_offer(struct producers *table)
+{
+    struct producers_pooled *pooled = &table->pooled;
+    if (pooled->idlest != NULL &&
+        (!heap_contains(&pooled->node) || pool_active_ms(table) < pooled->node.key)) {
+        producer_pool_leave(table);
+        heap_insert(&pooled->pool->tables, &pooled->node, pool_active_ms(table));
+    }
+}
+
+void producer_pool_join(struct producer_pool *pool, struct log *log)
+{
+    struct producers *table = log->producers;
+    check(table->pooled.pool == NULL);
+    table->pooled = (struct producers_pooled){ .pool = pool,
+                                               .log = log,
+                                               .generation = ++pool->n_generations,
+                                               .idlest = map_first(&table->map) };
+    account_add_owner(pool->account, &table->owner, text_of(log->topic));
+    account_charge(&table->owner, table->map.n * PRODUCER_COST);
+    map_each (node, &table->map) {
+        struct producer *p = producers_of_node(node);
+        p->active_ms = pool_time_of(pool, p->applied_ms > 0 ? p->applied_ms : p->last_timestamp);
+        table->pooled.clock_ms = max_u64(table->pooled.clock_ms, p->active_ms);
+    }
+    pool_offer(table);
+}
+
+/* ---- eviction ---------------------------------------------------------------------------------*/
+
+/* Evicts the first table's longest idle producer, or brings that table's key up to date. */
+static void pool_evict_step(struct producer_pool *pool)
+{
+    struct producers *table = container_of(heap_min(&pool->tables), struct producers, pooled.node);
+    struct producers_pooled *pooled = &table->pooled;
+    bool is_current = pooled->idlest != NULL && pool_active_ms(table) <= pooled->node.key;
+    producer_pool_leave(table);
+    if (is_current && producers_of_node(pooled->idlest)->txn_first_offset >= 0) {
+        pooled->idlest = map_next(&table->map, pooled->idlest); /* its marker moves it to the end */
+    } else if (is_current) {
+        struct producer *victim = producers_of_node(pooled->idlest);
+        check(victim->active_ms + PRODUCER_RETRY_MS <= pool_now_ms(pool));
+        producers_retire(table, victim);
+        pool->account->refused_total++;
+        if (store_takes_changes(pooled->log->store)) {
+            pooled->log->producers_new = true;
+            log_touch(pooled->log);
+        }
+    }
+    pool_offer(table);
+}
+
+static void pool_evict(struct producer_pool *pool)
+{
+    for (unsigned i = 0; i < POOL_STEPS && !account_admits(pool->account, 0, false); i++) {
+        const struct heap_node *first = heap_min(&pool->tables);
+        if (first == NULL || first->key + PRODUCER_RETRY_MS > pool_now_ms(pool)) {
+            return;
+        }
+        pool_evict_step(pool);
+    }
+}
+
+/* Producers that were loaded from the disk count as recent if they were copied recently, and so does
+ * all history after them. Such history must not fill the room that is left for new producers. */
+static void pool_drop_history(struct producers *table, const struct batch *b)
+{
+    const struct account *account = table->pooled.pool->account;
+    struct producer *p = producers_find(table, b->producer_id);
+    if (table->map.n > POOL_NEWEST && p->txn_first_offset < 0 &&
+        !account_admits(account, account->max / 2, true)) {
+        producers_retire(table, p);
+    }
+}
+
+void log_apply_producer(struct log *log, const struct batch *b, enum batch_age age, int64_t now_ms)
+{
+    struct producers *table = log_producers(log);
+    struct producers_pooled *pooled = &table->pooled;
+    struct producer_pool *pool = pooled->pool;
+    log->producers_new = true;
+    if (pool == NULL) {
+        producers_apply(table, b, now_ms);
+        return;
+    }
+    if (age == BATCH_FRESH) {
+        pooled->clock_ms = pool_now_ms(pool);
+    } else {
+        pooled->copied_ms = pool_now_ms(pool);
+    }
+    /* Whatever its timestamp says, a batch was written after the batches before it. */
+    if (age == BATCH_HISTORY && b->max_timestamp < now_ms + POOL_SKEW_MS) {
+        pooled->clock_ms = max_u64(pooled->clock_ms, pool_time_of(pool, b->max_timestamp));
+    }
+    size_t n_before = table->map.n;
+    producers_apply(table, b, now_ms);
+    if (age != BATCH_FRESH && table->map.n > n_before &&
+        pool_active_ms(table) + PRODUCER_RETRY_MS > pool_now_ms(pool) &&
+        (age == BATCH_FOREIGN || b->max_timestamp < now_ms - PRODUCER_RETRY_MS)) {
+        pool_drop_history(table, b);
+    }
+    pool_offer(table);
+    pool_evict(pool);
+}
+
+/* ---- admission --------------------------------------------------------------------------------*/
+
+bool log_make_room_for_producer(struct log *log)
+{
+    struct producer_pool *pool = log->store->config.producers;
+    if (pool == NULL) {
+        return true;
+    }
+    pool_evict(pool);
+    return account_admits(pool->account, PRODUCER_COST, true);
+}
+
+void log_refuse_producer(struct log *log)
+{
+    struct producer_pool *pool = log->store->config.producers;
+    pool->account->refused_total++;
+    pool->refused_ns = loop_now_ns(pool->loop);
+}
