@@ -1,4 +1,4 @@
-/* A hash selects a bucket of eight slots, which holds its members newest first. A free slot is 0, so
+/* A hash selects a bucket of eight slots, which has its members newest first. A free slot is 0, so
  * the hash 0 is never a member. */
 #include <chronik/base/fingerprints.h>
 

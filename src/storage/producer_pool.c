@@ -123,7 +123,7 @@ static void pool_evict(struct producer_pool *pool)
     }
 }
 
-/* Producers that were loaded from the disk count as recent if they were copied recently, and so does
+/* Producers that were loaded from disk count as recent if they were copied recently, and so does
  * all history after them. Such history must not fill the room that is left for new producers. */
 static void pool_drop_history(struct producers *table, const struct batch *b)
 {

@@ -15,6 +15,7 @@ struct fingerprints {
 void fingerprints_init(struct fingerprints *set, size_t bytes);
 void fingerprints_release(struct fingerprints *set);
 
+/* Adding a member may drop an older member. Removing a hash that is no member does nothing. */
 void fingerprints_add(struct fingerprints *set, uint64_t hash);
 void fingerprints_remove(struct fingerprints *set, uint64_t hash);
 bool fingerprints_contain(const struct fingerprints *set, uint64_t hash);

@@ -68,7 +68,7 @@ struct producer_scope {
 
 /* Compares a batch with its producer's state, before the batch is appended.
  *
- * A duplicate has the epoch and both sequences of a remembered batch. A batch of a transaction is no
+ * A duplicate has the epoch and both sequences of a remembered batch. A transactional batch is no
  * duplicate of a batch whose transaction has ended, because some clients use the same sequences for
  * other records after an abort. A new epoch begins at sequence 0, and 0 follows INT32_MAX. A
  * coordinator's own batches have no sequence (-1), and are not checked for duplicates or order. */

@@ -107,7 +107,7 @@ static bool valid_software_name(struct text t)
     return t.len > 0;
 }
 
-/* Bindings and applications give librdkafka names of their own, so it is known only by exclusion. It
+/* Bindings and applications give librdkafka their own names, so it is known only by exclusion. It
  * begins every connection with ApiVersions, and has never used the versions 1 and 2. */
 static enum client_family api_versions_family(const struct request *request)
 {
