@@ -26,7 +26,9 @@ void producer_pool_init(struct producer_pool *pool, struct loop *loop, struct ac
 
 void producer_pool_release(struct producer_pool *pool)
 {
-    check(pool->tables.n == 0);
+    while (heap_min(&pool->tables) != NULL) {
+        heap_remove(&pool->tables, heap_min(&pool->tables));
+    }
     heap_release(&pool->tables);
     fingerprints_release(&pool->retired);
 }

@@ -150,6 +150,17 @@ static void a_reset_voids_the_fingerprints(void **state)
     send_all(1, 2, 1, KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 
+/* A node that stops does not free the logs of a disk that hangs. */
+static void a_log_may_outlive_the_pool(void **state)
+{
+    const struct producers *table = log_producers(partition_at(&fx, 1)->log);
+    (void)state;
+    send_all(0, 1, 0, KAFKA_NONE);
+    assert_true(heap_contains(&table->pooled.node));
+    producer_pool_release(&fx.nodes[1].producers);
+    assert_false(heap_contains(&table->pooled.node));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -159,6 +170,7 @@ int main(void)
         TEST(new_producers_wait_while_all_producers_may_retry),
         TEST(copied_history_is_no_activity),
         TEST(history_after_a_restart_leaves_room_for_new_producers),
+        TEST(a_log_may_outlive_the_pool),
         TEST(a_reset_voids_the_fingerprints),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
