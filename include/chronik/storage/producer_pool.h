@@ -33,7 +33,7 @@ struct producer_pool {
 
 void producer_pool_init(struct producer_pool *pool, struct loop *loop, struct account *account);
 
-/* All logs must have been freed. */
+/* Logs may remain, such as those of a hanging disk, but must take no further batches. */
 void producer_pool_release(struct producer_pool *pool);
 
 /* Evicts idle producers if necessary. Returns true if the log may take in another producer. */
