@@ -157,7 +157,8 @@ static void broken_handshakes_do_not_make_a_peer_old(void **state)
     side->writes_at = LEVEL_MAX;
     for (unsigned i = 0; i < 3; i++) {
         uint64_t since_ns = loop_now_ns(test.loop);
-        for (unsigned before = n_calls; n_calls == before;) {
+        unsigned before = n_calls;
+        while (n_calls == before) {
             run_ms(&test, 100);
         }
         assert_true(loop_now_ns(test.loop) - since_ns < 30 * NS_PER_S);
