@@ -24,6 +24,18 @@ struct recycled {
     unsigned class; /* countof(CLASSES): none */
 };
 
+/* Allocates the struct and its buffer together. Aligned allocations would fragment the heap: glibc
+ * asks for more than the size that it frees, so it cannot reuse a freed buffer. */
+static struct recycled *recycled_new(size_t size)
+{
+    bool is_huge = size == RECYCLER_HUGE;
+    struct recycled *buffer = mem_alloc(sizeof *buffer + (is_huge ? 0 : FILE_BLOCK + size));
+    uint8_t *behind = (uint8_t *)(buffer + 1);
+    *buffer = (struct recycled){ .blob.len = size };
+    buffer->blob.data = is_huge ? file_buffer_new(size) : behind + -(uintptr_t)behind % FILE_BLOCK;
+    return buffer;
+}
+
 struct recycler *recycler_new(uint64_t keep_bytes)
 {
     struct recycler *recycler = mem_zalloc(sizeof *recycler);
@@ -38,8 +50,6 @@ static void destroy(struct recycled *buffer)
 {
     if (buffer->blob.len == RECYCLER_HUGE) {
         file_buffer_free(buffer->blob.data, buffer->blob.len);
-    } else {
-        free(buffer->blob.data);
     }
     free(buffer);
 }
@@ -129,12 +139,10 @@ struct blob *recycler_get(struct recycler *recycler, size_t len)
         buffer = container_of(link, struct recycled, link);
         recycler->kept -= buffer->blob.len;
     } else {
-        size_t size = recycler_size(len);
-        buffer = mem_alloc(sizeof *buffer);
-        *buffer = (struct recycled){ .recycler = recycler, .class = class };
-        buffer->blob = (struct blob){ .len = size, .release = recycler_put };
-        buffer->blob.data =
-            size == RECYCLER_HUGE ? file_buffer_new(size) : mem_alloc_aligned(FILE_BLOCK, size);
+        buffer = recycled_new(recycler_size(len));
+        buffer->recycler = recycler;
+        buffer->class = class;
+        buffer->blob.release = recycler_put;
     }
     buffer->blob.refs = 1;
     recycler->out++;
