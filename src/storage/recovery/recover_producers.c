@@ -6,23 +6,30 @@
 
 #include <errno.h>
 
-/* Returns 0, or -errno if the files are incomplete. */
-static int producers_from_files(const struct recovery *r, struct log *log)
+/* Returns 0, or -errno if the files are incomplete. The result is NULL without producers. */
+static int producers_of_files(const struct recovery *r, struct log *log,
+                              struct producers **ret_producers)
 {
     char *dir = log_dir_path(log);
     struct segment_file *files = mem_zalloc_array(log->n_segments, sizeof *files);
-    struct producers *producers = NULL;
     for (uint32_t i = 0; i < log->n_segments; i++) {
         files[i] = (struct segment_file){ log->segments[i]->base, log->segments[i]->bytes };
     }
     int error = producers_rebuild(dir, files, log->n_segments, log_first_base(log), log->end,
-                                  r->store->seed, r->now_ms, &producers, &log->suspect);
-    if (error == 0) {
-        log_set_producers(log, producers);
-    }
+                                  r->store->seed, r->now_ms, ret_producers, &log->suspect);
     log->producers_new = true;
     free(files);
     free(dir);
+    return error;
+}
+
+static int producers_from_files(const struct recovery *r, struct log *log)
+{
+    struct producers *producers;
+    int error = producers_of_files(r, log, &producers);
+    if (error == 0) {
+        log_set_producers(log, producers);
+    }
     return error;
 }
 
@@ -59,15 +66,19 @@ static bool load_snapshot(const struct recovery *r, struct log *log)
         return false;
     }
     all->saved.change = all->changes;
-    if (log->producers_new) {
+    bool has_changes = log->producers_new;
+    /* Without its window, a snapshot has only the last batch of each producer. A rebuild may find
+     * the earlier batches (rule 11). */
+    struct producers *rebuilt;
+    if (!whole && log->snapshot >= log_first_base(log) &&
+        producers_of_files(r, log, &rebuilt) == 0 && rebuilt != NULL) {
+        producers_free(all);
+        all = rebuilt;
+    }
+    if (has_changes) {
         producers_take(all, log->producers);
     }
     log_set_producers(log, all);
-    /* Without its window, a snapshot has only the last batch of each producer. A rebuild may find
-     * the earlier batches (rule 11), and replaces the state only if it succeeds. */
-    if (!whole && log->snapshot >= log_first_base(log)) {
-        (void)producers_from_files(r, log);
-    }
     return true;
 }
 
