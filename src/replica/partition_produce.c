@@ -174,7 +174,8 @@ enum produce_outcome partition_end_txn(struct partition *p, const struct txn_mar
 /* ---- producers' batches -----------------------------------------------------------------------*/
 
 /* Compaction drops the last batches of an expired producer, and may keep earlier ones. A replica
- * that copies such a log takes those for the last, and would see a gap where there is none. */
+ * that copies such a log takes those for the last, and would see a gap where there is none. A batch
+ * of this leader epoch was not copied. */
 static bool partition_has_outdated_producer(struct partition *p, int64_t producer_id)
 {
     const struct replicas *r = p->replicas;
@@ -182,7 +183,7 @@ static bool partition_has_outdated_producer(struct partition *p, int64_t produce
     int64_t expiration_ms = config_number(&config, SETTING_PRODUCER_ID_EXPIRATION_MS);
     return p->topic->config.log.compact &&
            producers_is_idle_since(log_producers(p->log), producer_id,
-                                   loop_wall_ms(r->loop) - expiration_ms);
+                                   loop_wall_ms(r->loop) - expiration_ms, p->epoch_start);
 }
 
 /* Returns the offset below which the batches were written to a deleted topic (rule 11). A log that
@@ -223,6 +224,7 @@ static struct sequence_facts partition_collect_facts(struct partition *p, struct
     facts.family = produce->family;
     facts.is_outdated = partition_has_outdated_producer(p, b->producer_id);
     facts.follows_refusal = refusals_precede(p, b);
+    facts.follows_wait = facts.follows_refusal && log_has_refused_producers(p->log);
     facts.follows_failover = p->leader_epoch > 0 && leading_ns < ms_to_ns(PRODUCER_RETRY_MS);
     facts.predates_failback = produce->since_ns < p->failback_ns;
     facts.is_rewind = produce->is_rewind;
@@ -261,6 +263,9 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
     produce->message = NULL;
     enum kafka_error error = partition_check_append(p, produce->acks < 0);
     if (error != KAFKA_NONE) {
+        if (p->log != NULL) {
+            log_note_retry(p->log, b->producer_id);
+        }
         return partition_refuse(produce, error, NULL);
     }
     if (p->was_mirrored && mirrored_is_read_only(p)) {
@@ -273,6 +278,7 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
     case SEQUENCE_APPEND:
         break;
     case SEQUENCE_DUPLICATE:
+        log_note_retry(p->log, b->producer_id);
         produce->base_offset = match.base_offset;
         produce->last_offset = match.last_offset;
         produce->log_append_ms = p->topic->config.log_append_time ? match.timestamp : -1;
@@ -284,7 +290,9 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
         return partition_refuse(produce, KAFKA_NOT_LEADER_OR_FOLLOWER,
                                 "an earlier batch may be missing: retry from the oldest batch");
     case SEQUENCE_WAIT: /* every client retries this error, without looking for another leader */
-        log_refuse_producer(p->log);
+        if (facts.lacks_room) {
+            log_refuse_producer(p->log);
+        }
         return partition_refuse(produce, KAFKA_NOT_ENOUGH_REPLICAS,
                                 "the leader has no memory for another idempotent producer");
     case SEQUENCE_GAP:

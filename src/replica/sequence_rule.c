@@ -27,6 +27,15 @@ static bool sequence_needs_rewind(const struct sequence_facts *f)
     return sequence_is_in_doubt(f) && (f->follows_refusal || f->follows_failover);
 }
 
+/* Kafka makes no producer wait, so the gap that a wait leaves must not harm a fragile client. The
+ * other clients rewind. The number of fingerprints bounds the producers that resume. */
+static bool sequence_has_to_wait(const struct sequence_facts *f)
+{
+    return (f->lacks_room && f->standing != STANDING_RESUMED) ||
+           (f->follows_wait && f->standing == STANDING_UNKNOWN && f->family == FAMILY_FRAGILE &&
+            !f->is_unanswered);
+}
+
 enum sequence_verdict sequence_judge(const struct sequence_facts *f)
 {
     bool is_late = f->standing == STANDING_UNKNOWN || f->standing == STANDING_AHEAD;
@@ -46,7 +55,7 @@ enum sequence_verdict sequence_judge(const struct sequence_facts *f)
     if (!is_late && !standing_is_stranger(f->standing)) {
         return SEQUENCE_REFUSE;
     }
-    if (f->lacks_room) {
+    if (sequence_has_to_wait(f)) {
         return SEQUENCE_WAIT;
     }
     if (sequence_needs_rewind(f) && !f->is_rewind && !f->is_unanswered) {

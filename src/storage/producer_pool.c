@@ -46,8 +46,16 @@ static uint64_t pool_time_of(const struct producer_pool *pool, int64_t date_ms)
     return pool_now_ms(pool) - (uint64_t)max_i64(loop_wall_ms(pool->loop) - max_i64(date_ms, 0), 0);
 }
 
-/* Returns the last activity of the table's longest idle producer. The newest producers of a copied
- * log count as active at the time of the copy, because they may be writing old timestamps. */
+/* Dates a batch of the past. Whatever its timestamp says, the batch follows the earlier batches. */
+static void pool_follow_history(struct producers_pooled *pooled, int64_t timestamp_ms)
+{
+    if (timestamp_ms < loop_wall_ms(pooled->pool->loop) + POOL_SKEW_MS) {
+        pooled->clock_ms = max_u64(pooled->clock_ms, pool_time_of(pooled->pool, timestamp_ms));
+    }
+}
+
+/* Returns the last activity of the table's longest idle producer. The newest producers of a log
+ * count as active when it was copied or loaded, because they may be writing old timestamps. */
 static uint64_t pool_active_ms(const struct producers *table)
 {
     uint64_t active_ms = producers_of_node(table->pooled.idlest)->active_ms;
@@ -78,14 +86,15 @@ void producer_pool_join(struct producer_pool *pool, struct log *log)
     check(table->pooled.pool == NULL);
     table->pooled = (struct producers_pooled){ .pool = pool,
                                                .log = log,
+                                               .copied_ms = pool_now_ms(pool),
                                                .generation = ++pool->n_generations,
                                                .idlest = map_first(&table->map) };
     account_add_owner(pool->account, &table->owner, text_of(log->topic));
     account_charge(&table->owner, table->map.n * PRODUCER_COST);
     map_each (node, &table->map) {
         struct producer *p = producers_of_node(node);
-        p->active_ms = pool_time_of(pool, p->applied_ms > 0 ? p->applied_ms : p->last_timestamp);
-        table->pooled.clock_ms = max_u64(table->pooled.clock_ms, p->active_ms);
+        pool_follow_history(&table->pooled, p->last_timestamp);
+        p->active_ms = table->pooled.clock_ms;
     }
     pool_offer(table);
 }
@@ -125,18 +134,6 @@ static void pool_evict(struct producer_pool *pool)
     }
 }
 
-/* Producers that were loaded from disk count as recent if they were copied recently, and so does
- * all history after them. Such history must not fill the room that is left for new producers. */
-static void pool_drop_history(struct producers *table, const struct batch *b)
-{
-    const struct account *account = table->pooled.pool->account;
-    struct producer *p = producers_find(table, b->producer_id);
-    if (table->map.n > POOL_NEWEST && p->txn_first_offset < 0 &&
-        !account_admits(account, account->max / 2, true)) {
-        producers_retire(table, p);
-    }
-}
-
 void log_apply_producer(struct log *log, const struct batch *b, enum batch_age age, int64_t now_ms)
 {
     struct producers *table = log_producers(log);
@@ -152,19 +149,23 @@ void log_apply_producer(struct log *log, const struct batch *b, enum batch_age a
     } else {
         pooled->copied_ms = pool_now_ms(pool);
     }
-    /* Whatever its timestamp says, a batch was written after the batches before it. */
-    if (age == BATCH_HISTORY && b->max_timestamp < now_ms + POOL_SKEW_MS) {
-        pooled->clock_ms = max_u64(pooled->clock_ms, pool_time_of(pool, b->max_timestamp));
+    if (age == BATCH_HISTORY) {
+        pool_follow_history(pooled, b->max_timestamp);
     }
-    size_t n_before = table->map.n;
     producers_apply(table, b, now_ms);
-    if (age != BATCH_FRESH && table->map.n > n_before &&
-        pool_active_ms(table) + PRODUCER_RETRY_MS > pool_now_ms(pool) &&
-        (age == BATCH_FOREIGN || b->max_timestamp < now_ms - PRODUCER_RETRY_MS)) {
-        pool_drop_history(table, b);
-    }
     pool_offer(table);
     pool_evict(pool);
+}
+
+/* The producer keeps its place, which follows the order of the log. So the later producers of the
+ * table are not evicted before it. */
+void log_note_retry(struct log *log, int64_t producer_id)
+{
+    const struct producers *table = log->producers;
+    struct producer *p = table != NULL ? producers_find(table, producer_id) : NULL;
+    if (p != NULL && table->pooled.pool != NULL) {
+        p->active_ms = pool_now_ms(table->pooled.pool);
+    }
 }
 
 /* ---- admission --------------------------------------------------------------------------------*/
@@ -184,4 +185,11 @@ void log_refuse_producer(struct log *log)
     struct producer_pool *pool = log->store->config.producers;
     pool->account->refused_total++;
     pool->refused_ns = loop_now_ns(pool->loop);
+}
+
+bool log_has_refused_producers(const struct log *log)
+{
+    const struct producer_pool *pool = log->store->config.producers;
+    return pool != NULL && pool->refused_ns != 0 &&
+           loop_now_ns(pool->loop) - pool->refused_ns < ms_to_ns(PRODUCER_RETRY_MS);
 }

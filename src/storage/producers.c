@@ -489,10 +489,12 @@ enum kafka_error standing_error(enum batch_standing standing)
     return ERRORS[standing];
 }
 
-bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms)
+bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms,
+                             int64_t offset)
 {
     const struct producer *p = producers_find(producers, id);
-    return p != NULL && p->txn_first_offset < 0 && p->last_timestamp < timestamp_ms;
+    return p != NULL && p->txn_first_offset < 0 && p->last_timestamp < timestamp_ms &&
+           (p->n == 0 || producer_newest(p)->last_offset < offset);
 }
 
 struct producer_match producers_match(const struct producers *producers,

@@ -98,15 +98,39 @@ MUTANTS = {
     ),
     "sequence-history-has-no-bound (11)": (
         "src/storage/producer_pool.c",
-        "if (age != BATCH_FRESH && table->map.n > n_before",
-        "if (false && table->map.n > n_before",
+        "pool_follow_history(&table->pooled, p->last_timestamp);",
+        "table->pooled.clock_ms = pool_now_ms(pool);",
         "replica-producer_pool_test", "history_after_a_restart_leaves_room_for_new_producers",
     ),
     "sequence-memory-has-no-bound (11)": (
         "src/replica/sequence_rule.c",
-        "if (f->lacks_room) {",
-        "if (false) {",
+        "return (f->lacks_room && f->standing",
+        "return (false && f->standing",
         "replica-producer_pool_test", "new_producers_wait_while_all_producers_may_retry",
+    ),
+    "sequence-a-resumed-producer-waits (11)": (
+        "src/replica/sequence_rule.c",
+        "(f->lacks_room && f->standing != STANDING_RESUMED)",
+        "f->lacks_room",
+        "replica-producer_pool_test", "an_evicted_producer_resumes_without_a_wait",
+    ),
+    "sequence-a-wait-reorders (11)": (
+        "src/replica/sequence_rule.c",
+        "(f->follows_wait && f->standing",
+        "(false && f->standing",
+        "replica-producer_pool_test", "a_wait_for_memory_reorders_no_batches",
+    ),
+    "sequence-a-retry-is-no-activity (11)": (
+        "src/storage/producer_pool.c",
+        "p->active_ms = pool_now_ms(table->pooled.pool);",
+        "",
+        "replica-producer_pool_test", "a_producer_that_retries_is_not_idle",
+    ),
+    "sequence-a-backfill-hides-a-gap (11)": (
+        "src/replica/partition_produce.c",
+        "expiration_ms, p->epoch_start);",
+        "expiration_ms, INT64_MAX);",
+        "replica-produce_test", "a_gap_after_an_expired_batch_counts_only_without_compaction",
     ),
     "sequence-eviction-ignores-idle-times (11)": (
         "src/storage/producer_pool.c",

@@ -22,6 +22,7 @@ struct sequence_facts {
     enum client_family family;
     bool is_outdated;       /* compaction may have removed the producer's last batches */
     bool follows_refusal;   /* this node has refused the batch before this batch */
+    bool follows_wait;      /* that refusal may have been for lack of memory */
     bool follows_failover;  /* the batch before this batch may have gone to another leader */
     bool predates_failback; /* the connection is older than the seal of a failback (R6) */
     bool is_rewind;         /* no earlier batch awaits a retry (chronik/api/rewinds.h) */

@@ -1,12 +1,12 @@
 /* The memory that the producer tables of all logs on a node share.
  *
  * Above the limit of its account, the pool evicts the longest idle producers of the whole node. It
- * never evicts a producer that has an open transaction, or that wrote within PRODUCER_RETRY_MS. If
- * such producers fill twice the limit, leaders admit no new producers. Followers accept every
- * batch, so their leaders' limits bound their recent producers.
+ * never evicts a producer that has an open transaction, or that wrote or retried within
+ * PRODUCER_RETRY_MS. If such producers fill twice the limit, leaders admit no new producers.
+ * Followers accept every batch, so their leaders' limits bound their recent producers.
  *
  * Of an evicted or expired producer, the pool keeps a fingerprint of the next sequence while there
- * is room. The producer can then continue without the suspicion of a gap.
+ * is room. The producer can then continue without the suspicion of a gap, and without a wait.
  *
  * Idle times follow the monotonic clock. Only the event loop's thread uses the pool. */
 #ifndef CHRONIK_STORAGE_PRODUCER_POOL_H
@@ -36,10 +36,16 @@ void producer_pool_init(struct producer_pool *pool, struct loop *loop, struct ac
 /* Logs may remain, such as those of a hanging disk, but must take no further batches. */
 void producer_pool_release(struct producer_pool *pool);
 
+/* Counts a batch that the leader has not appended as activity of its producer. */
+void log_note_retry(struct log *log, int64_t producer_id);
+
 /* Evicts idle producers if necessary. Returns true if the log may take in another producer. */
 bool log_make_room_for_producer(struct log *log);
 
 /* Counts a batch that was refused because log_make_room_for_producer() had failed. */
 void log_refuse_producer(struct log *log);
+
+/* Returns true if the node has refused such a batch within PRODUCER_RETRY_MS. */
+bool log_has_refused_producers(const struct log *log);
 
 #endif

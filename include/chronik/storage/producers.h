@@ -52,8 +52,10 @@ struct producer_match {
     int64_t timestamp;                /* the original's largest, ms */
 };
 
-/* Returns true if the producer has no open transaction, and its last batch is older than that. */
-bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms);
+/* Returns true if the producer has no open transaction, and its last batch precedes both the
+ * timestamp and the offset. */
+bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms,
+                             int64_t offset);
 
 /* The part of a log whose producers count. */
 struct producer_scope {

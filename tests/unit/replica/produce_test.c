@@ -143,6 +143,12 @@ static void a_gap_after_an_expired_batch_counts_only_without_compaction(void **s
     assert_int_equal(send_one(1, 7, 0), KAFKA_NONE);
     assert_int_equal(send_rewound(1, 7, 5), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
     p->topic->config.log.compact = true;
+    assert_int_equal(send_rewound(1, 7, 5), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    change(&fx, 2, "123");
+    change(&fx, 1, "123");
+    tell(&fx, 1);
+    run_ms(&fx, 10);
+    p->topic->config.log.compact = true;
     p->topic->config.log_append_time = true; /* so far the batches were of 1970 */
     assert_int_equal(send_rewound(1, 7, 5), KAFKA_NONE);
     assert_int_equal(send_rewound(1, 7, 9), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);

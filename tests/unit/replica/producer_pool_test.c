@@ -3,6 +3,8 @@
 
 #include "storage/producers_table.h"
 
+#include <chronik/replica/refusals.h>
+
 enum { LIMIT = 40 }; /* producers */
 
 static struct replica_fixture fx;
@@ -58,6 +60,9 @@ static void send_all(int64_t first, int64_t end, int32_t sequence, enum kafka_er
         send_batch(&fx, 1, &sent, 1, id, sequence);
         run_durable(&fx, 1);
         assert_int_equal(sent.produce.error, error);
+        if (error != KAFKA_NONE) { /* as the handler does */
+            refusals_add(&fx.nodes[1].replicas, bytes_of("t", 1), 0, &sent.batch);
+        }
         sent_release(&sent);
     }
 }
@@ -135,7 +140,48 @@ static void history_after_a_restart_leaves_room_for_new_producers(void **state)
                                  .log_append_ms = -1 };
     assert_int_equal(log_append(partition_at(&fx, 2)->log, &append), 0);
     assert_true(log_make_room_for_producer(other));
+    assert_true(knows(partition_at(&fx, 2)->log, 5 * LIMIT - 1));
+    assert_false(knows(partition_at(&fx, 2)->log, 1));
     buf_release(&history);
+}
+
+static void a_producer_that_retries_is_not_idle(void **state)
+{
+    struct log *other = limit_node(1);
+    (void)state;
+    send_all(0, 1, 0, KAFKA_NONE);
+    for (int64_t minute = 1; minute <= 7; minute++) {
+        run_ms(&fx, 60000);
+        write_to(other, 10 * minute, 10 * minute + 10, 0);
+        send_all(0, 1, 0, KAFKA_NONE);
+    }
+    assert_false(knows(other, 10));
+    assert_int_equal(end_at(&fx, 1), 1);
+}
+
+static void a_wait_for_memory_reorders_no_batches(void **state)
+{
+    (void)state;
+    write_to(limit_node(1), 100, 100 + 2 * LIMIT, 0);
+    fx.family = FAMILY_FRAGILE;
+    run_ms(&fx, PRODUCER_RETRY_MS - 1000);
+    send_all(0, 1, 0, KAFKA_NOT_ENOUGH_REPLICAS);
+    run_ms(&fx, 2000);
+    send_all(0, 1, 1, KAFKA_NOT_ENOUGH_REPLICAS);
+    send_all(0, 1, 0, KAFKA_NONE);
+    send_all(0, 1, 1, KAFKA_NONE);
+}
+
+static void an_evicted_producer_resumes_without_a_wait(void **state)
+{
+    struct log *other = limit_node(1);
+    (void)state;
+    send_all(0, 1, 0, KAFKA_NONE);
+    run_ms(&fx, PRODUCER_RETRY_MS);
+    write_to(other, 100, 100 + 2 * LIMIT, 0);
+    assert_false(knows(partition_at(&fx, 1)->log, 0));
+    send_all(1, 2, 0, KAFKA_NOT_ENOUGH_REPLICAS);
+    send_all(0, 1, 1, KAFKA_NONE);
 }
 
 static void a_reset_voids_the_fingerprints(void **state)
@@ -170,6 +216,9 @@ int main(void)
         TEST(new_producers_wait_while_all_producers_may_retry),
         TEST(copied_history_is_no_activity),
         TEST(history_after_a_restart_leaves_room_for_new_producers),
+        TEST(a_producer_that_retries_is_not_idle),
+        TEST(a_wait_for_memory_reorders_no_batches),
+        TEST(an_evicted_producer_resumes_without_a_wait),
         TEST(a_log_may_outlive_the_pool),
         TEST(a_reset_voids_the_fingerprints),
     };

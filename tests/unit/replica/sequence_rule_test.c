@@ -11,7 +11,7 @@ static void for_all_facts(property *holds)
     bool *flags[] = { &f.is_outdated,       &f.follows_refusal, &f.follows_failover,
                       &f.predates_failback, &f.is_rewind,       &f.is_unanswered,
                       &f.from_zero,         &f.is_handing_over, &f.lacks_permit,
-                      &f.lacks_room };
+                      &f.lacks_room,        &f.follows_wait };
     for (unsigned n = 0; n < (STANDING_COUNT * (FAMILY_CUMULATIVE + 1U)) << countof(flags); n++) {
         for (size_t i = 0; i < countof(flags); i++) {
             *flags[i] = (n >> i & 1) != 0;
@@ -38,7 +38,7 @@ static bool is_late(const struct sequence_facts *f)
 
 static bool is_undisturbed(const struct sequence_facts *f)
 {
-    return !f->lacks_permit && !f->lacks_room && !f->is_handing_over;
+    return !f->lacks_permit && !f->lacks_room && !f->follows_wait && !f->is_handing_over;
 }
 
 PROPERTY(a_duplicate_is_always_recognized)
@@ -58,13 +58,14 @@ PROPERTY(nothing_forbidden_is_appended)
 {
     if (v == SEQUENCE_APPEND) {
         assert_false(f->lacks_permit);
-        assert_false(f->lacks_room && standing_is_stranger(f->standing));
+        assert_false(f->lacks_room &&
+                     (f->standing == STANDING_FIRST || f->standing == STANDING_UNKNOWN));
         assert_false(is_late(f) && (f->from_zero || f->is_handing_over));
         assert_true(standing_error(f->standing) == KAFKA_NONE ||
                     (f->standing == STANDING_AHEAD && f->is_outdated));
     }
     assert_true(v != SEQUENCE_REFUSE || standing_error(f->standing) != KAFKA_NONE);
-    assert_true(v != SEQUENCE_WAIT || f->lacks_room);
+    assert_true(v != SEQUENCE_WAIT || f->lacks_room || f->follows_wait);
 }
 
 PROPERTY(librdkafka_gets_no_final_answer_across_a_gap)
@@ -92,6 +93,17 @@ PROPERTY(a_batch_that_is_known_to_be_in_order_gets_no_error)
     }
 }
 
+PROPERTY(only_new_producers_wait_and_their_batches_stay_in_order)
+{
+    if (f->standing == STANDING_RESUMED || (f->standing == STANDING_FIRST && !f->lacks_room)) {
+        assert_int_not_equal(v, SEQUENCE_WAIT);
+    }
+    if (f->standing == STANDING_UNKNOWN && f->follows_refusal && f->follows_wait && !f->is_rewind &&
+        !f->is_unanswered) {
+        assert_int_not_equal(v, SEQUENCE_APPEND);
+    }
+}
+
 /* A rewind gets the same answers, so no producer is refused forever. */
 PROPERTY(without_evidence_other_clients_get_kafkas_answer)
 {
@@ -116,6 +128,7 @@ int main(void)
         cmocka_unit_test(librdkafka_gets_no_final_answer_across_a_gap),
         cmocka_unit_test(evidence_of_a_gap_stops_a_batch),
         cmocka_unit_test(a_batch_that_is_known_to_be_in_order_gets_no_error),
+        cmocka_unit_test(only_new_producers_wait_and_their_batches_stay_in_order),
         cmocka_unit_test(without_evidence_other_clients_get_kafkas_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
