@@ -140,5 +140,5 @@ static void failover_on_slow_disks(struct life *life)
 const struct scenario MIRROR_SCENARIOS[] = {
     { "failover_on_slow_disks", .n_nodes = 3, .n_drives = 2, .run = failover_on_slow_disks },
     { "failover_to_longer_log", .n_nodes = 3, .replication = 2, .run = failover_to_longer_log },
-    { NULL },
+    { 0 },
 };

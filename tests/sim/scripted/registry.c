@@ -113,5 +113,5 @@ const struct scenario REGISTRY_SCENARIOS[] = {
     { "record_of_a_deleted_schema", .run = record_of_a_deleted_schema },
     { "leader_dies_during_a_subject_deletion", .n_nodes = 3,
       .run = leader_dies_during_a_subject_deletion },
-    { NULL },
+    { 0 },
 };

@@ -143,5 +143,5 @@ const struct scenario REPLICA_SCENARIOS[] = {
       .topic_configs =
           "remote.storage.enable=true local.retention.bytes=0 internal.segment.bytes=4096",
       .run = late_tiered_replica },
-    { NULL },
+    { 0 },
 };

@@ -118,5 +118,5 @@ const struct scenario START_SCENARIOS[] = {
     { "damaged_id_beside_a_namesake", .run = damaged_id_beside_a_namesake },
     { "rejoin_after_registration", .n_nodes = 3, .n_drives = 2, .n_partitions = 6, .replication = 1,
       .run = rejoin_after_registration },
-    { NULL },
+    { 0 },
 };

@@ -104,5 +104,5 @@ const struct scenario TIERING_SCENARIOS[] = {
       .topic_configs = TIERED " local.retention.bytes=0", .run = follower_skips_a_producer },
     { "elected_after_a_missed_deletion", .n_nodes = 3, .n_drives = 2, .has_bucket = true,
       .topic_configs = TIERED, .run = elected_after_a_missed_deletion },
-    { NULL },
+    { 0 },
 };
