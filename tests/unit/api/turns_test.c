@@ -485,7 +485,7 @@ static void a_batch_outlives_its_partition(const struct node *node, struct clien
     struct produce_request_topic topic = { text_of(name), .partitions = &part, .n_partitions = 1 };
     const struct produce_request in = { .acks = 1, .topics = &topic, .n_topics = 1 };
     const struct server_counters *counters = server_counters(node->broker->server);
-    uint64_t before = counters->requests_total;
+    uint64_t before = counters->bytes_in; /* a new connection begins with ApiVersions */
     static const char value[TOO_LARGE / RECORDS];
     batch_builder_init(&b);
     for (unsigned i = 0; i < RECORDS; i++) {
@@ -494,8 +494,9 @@ static void a_batch_outlives_its_partition(const struct node *node, struct clien
     }
     part.records.view = batch_builder_finish(&b);
     ask(client, &wire_produce, 9, &in, note_refused, &told);
+    uint64_t received = before + part.records.view.len;
     batch_builder_release(&b);
-    while (counters->requests_total == before && world_step(world->now_ns + NS_PER_S)) {
+    while (counters->bytes_in < received && world_step(world->now_ns + NS_PER_S)) {
     }
     struct machine *was = machine_enter((struct machine *)&node->machine);
     struct uuid id = replicas_topic(&node->broker->replicas, topic.name)->id;
