@@ -69,9 +69,11 @@ def text_of(cell):
 
 def is_worse(ours, kafkas):
     """Returns true if our cell has a more serious symptom than any in Kafka's cell. A client that
-    goes wrong with Kafka too has rare symptoms by chance, so half of its producers must agree."""
-    worse = list(itertools.takewhile(lambda name: name not in kafkas, SYMPTOMS))
-    needed = 1 if len(worse) == len(SYMPTOMS) else ours["producers"] / 2
+    goes wrong with Kafka too has rare symptoms by chance, so half of its producers must agree.
+    A symptom of less than a tenth of Kafka's producers does not excuse that many."""
+    worse = itertools.takewhile(lambda name: 10 * kafkas.get(name, 0) < kafkas["producers"],
+                                SYMPTOMS)
+    needed = 1 if text_of(kafkas) == "ok" else ours["producers"] / 2
     return sum(ours.get(name, 0) for name in worse) >= needed
 
 
