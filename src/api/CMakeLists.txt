@@ -6,6 +6,7 @@ chronik_layer(api
     dispatch.c
     long.c
     request.c
+    send_away.c
     table.c
     turns.c
     watch.c

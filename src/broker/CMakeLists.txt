@@ -36,6 +36,7 @@ chronik_layer(broker
     registry.c
     retention.c
     tiering.c
+    vitals.c
     admin/admin.c
     admin/disk_history.c
     admin/health.c
@@ -43,6 +44,7 @@ chronik_layer(broker
     admin/health_disks.c
     admin/health_mirrors.c
     admin/health_names.c
+    admin/health_nodes.c
     admin/health_partitions.c
     admin/health_queues.c
     admin/health_strays.c

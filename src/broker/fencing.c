@@ -8,14 +8,24 @@
  * or if it cannot apply the metadata. The controller may still hear a stalled broker, so the broker
  * gives up its lease and asks to be fenced.
  *
+ * A broker that stays without a lease may have been replaced, and cannot name its successors. So it
+ * sends its clients to other nodes (chronik/api/send_away.h).
+ *
  * What can go wrong: the clock of a paused virtual machine stands still, and its lease seems to go
  * on. The lease is revoked when the wall clock is corrected and jumps ahead. */
 #include "internal.h"
 
+#include <chronik/meta/impairment.h>
 #include <chronik/storage/stats.h>
 #include <inttypes.h>
 
-enum { REQUEST_TIMEOUT_S = 5, ASK_AGAIN_S = 30, DISK_REPORT_S = 5, TICKS_BEHIND_MAX = 3 };
+enum {
+    REQUEST_TIMEOUT_S = 5,
+    ASK_AGAIN_S = 30,
+    DISK_REPORT_S = 5,
+    TICKS_BEHIND_MAX = 3,
+    TICKS_WITHOUT_LEASE_MAX = 2
+};
 
 uint64_t fencing_session_ns(const struct broker *broker)
 {
@@ -43,6 +53,10 @@ void fencing_update(struct broker *broker)
     struct replicas *r = &broker->replicas;
     bool gives_up = fencing_is_stalled(broker) || broker->fencing.asks_for_fence;
     r->lease_until_ns = gives_up ? 0 : broker->lease.until_ns;
+    if (replicas_hold_lease(r)) {
+        broker->fencing.n_ticks_without_lease = 0;
+    }
+    r->may_be_replaced = broker->fencing.n_ticks_without_lease >= TICKS_WITHOUT_LEASE_MAX;
     r->is_outdated = fencing_is_outdated(broker);
     r->is_handing_over = broker->fencing.has_others &&
                          (broker->state == BROKER_STOPPING || (self != NULL && self->stopping));
@@ -157,9 +171,26 @@ static void fencing_request(struct broker *broker)
         fencing_answered, broker);
 }
 
+static void fencing_follow_impairment(struct broker *broker, const struct image_broker *self)
+{
+    const struct impairment_info *info = impairment_info((enum impairment)self->impairment);
+    if (self->impairment != IMPAIRMENT_NONE && !broker->replicas.is_set_aside) {
+        broker->fencing.n_set_aside++;
+        diag_warn(
+            broker->diag, DIAG_BROKER,
+            "[%s] this node is set aside, because %s; other nodes take over its partitions; %s",
+            problem_info(PROBLEM_NODE_IMPAIRED)->id, info->cause, info->remedy);
+    } else if (self->impairment == IMPAIRMENT_NONE && broker->replicas.is_set_aside &&
+               !self->fenced) {
+        diag_info(broker->diag, DIAG_BROKER, "this node works again, and rejoins the ISRs");
+    }
+    broker->replicas.is_set_aside = self->impairment != IMPAIRMENT_NONE;
+}
+
 void fencing_broker_changed(struct broker *broker, const struct image_broker *changed)
 {
     if (changed->id == broker->node_id) {
+        fencing_follow_impairment(broker, changed);
         lease_renew(broker);
         fencing_request(broker);
     } else if (broker->state == BROKER_SERVING && !broker->fencing.has_others) {
@@ -235,8 +266,12 @@ static void fencing_check(struct broker *broker)
     if (broker->fencing.has_others) {
         bool is_behind = !broker->fencing.no_controller && lease_awaits_metadata(broker);
         broker->fencing.n_ticks_behind = is_behind ? broker->fencing.n_ticks_behind + 1 : 0;
+        broker->fencing.n_ticks_without_lease++;
         report_disk_space(broker, now);
         fencing_update(broker);
+        if (broker->fencing.n_ticks_without_lease == TICKS_WITHOUT_LEASE_MAX) {
+            server_send_away(broker->server);
+        }
     }
     broker->fencing.checked_ns = now;
     broker->fencing.checked_wall_ms = wall_ms;
@@ -260,6 +295,7 @@ void fencing_init(struct broker *broker)
 {
     timer_init(&broker->fencing.timer, broker->loop, fencing_tick);
     lease_init(broker);
+    vitals_init(broker);
     log_ends_init(broker);
 }
 
@@ -269,6 +305,9 @@ void fencing_start(struct broker *broker)
     broker->fencing.checked_ns = loop_now_ns(broker->loop);
     broker->fencing.checked_wall_ms = loop_wall_ms(broker->loop);
     lease_renew(broker);
+    if (broker->fencing.has_others) {
+        vitals_start(broker);
+    }
     if (broker->fencing.has_others || broker->stores.n > 1) {
         fencing_check(broker);
     }
@@ -277,6 +316,7 @@ void fencing_start(struct broker *broker)
 void fencing_stop(struct broker *broker)
 {
     log_ends_stop(broker);
+    vitals_stop(broker);
     timer_cancel(&broker->fencing.timer);
     if (broker->state_request != NULL) {
         meta_cancel(broker->meta, broker->state_request);

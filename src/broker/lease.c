@@ -266,6 +266,7 @@ int lease_receive(struct broker *broker, const struct peer_link *link, struct by
         lease_answer(broker, link, &f);
     } else if (lease_is_running(broker) && f.asked_ns >= broker->lease.revoked_ns &&
                f.asked_ns <= loop_now_ns(broker->loop)) {
+        vitals_note_answer(broker, link_peer(link), f.asked_ns);
         lease_take_answer(broker, link_peer(link), &f);
         lease_update(broker);
     }
@@ -288,6 +289,7 @@ static void lease_request(struct broker *broker, int32_t voter)
                              .index = lease_applied_index(broker) };
     if (link != NULL && link_level(link) >= LEVEL_OF_LEASES) {
         lease_send(broker, link, &f);
+        vitals_note_request(broker, voter);
     } else if (link != NULL && !broker->fencing.no_controller) {
         f.kind = LEASE_GRANT; /* with a release that has no leases, contact has to suffice */
         f.is_old = true;

@@ -14,6 +14,7 @@ chronik_layer(meta
     features.c
     agreed.c
     history.c
+    impairment.c
     verdict.c
     message.c
     mirror.c
@@ -73,6 +74,7 @@ chronik_layer(meta
     controller/controller_site.c
     controller/controller_take_over.c
     controller/controller_users.c
+    controller/controller_watch.c
     controller/elector.c
     controller/elector_directories.c
     controller/elector_moves.c
@@ -81,6 +83,7 @@ chronik_layer(meta
     controller/moves.c
     controller/placement.c
     controller/topic_name.c
+    controller/triage.c
     image/image.c
     image/image_apply.c
     image/image_authorities.c

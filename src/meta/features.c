@@ -52,6 +52,8 @@ const char *meta_level_adds(int16_t level)
         [12] = "deleted topics can be restored without a bucket; topics can be protected",
         [13] = "a promoted topic has exactly the records and end offsets of its source",
         [14] = "audit trail, topic policies, group ACLs, share group delays, leader racks",
+        [15] =
+            "a full, slow or unreachable node is set aside, and its clients are served elsewhere",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }

@@ -11,6 +11,7 @@
 #include <chronik/replica/replicas.h>
 
 #include <chronik/meta/features.h>
+#include <chronik/meta/impairment.h>
 #include <chronik/meta/meta.h>
 
 enum {
@@ -131,21 +132,28 @@ void isr_follow(struct partition *p, const struct image_partition *state, bool n
 
 /* ---- the committed end ------------------------------------------------------------------------*/
 
+static unsigned isr_need(const struct partition *p)
+{
+    return (unsigned)topic_config_need(&p->topic->config, p->isr.n_followers + 1, p->isr.n_adding);
+}
+
 bool isr_is_large_enough(const struct partition *p)
 {
-    int32_t need = topic_config_need(&p->topic->config, p->isr.n_followers + 1, p->isr.n_adding);
-    return (int32_t)p->isr.n_committed >= need;
+    return p->isr.n_committed >= isr_need(p);
 }
 
 /* Returns true if the follower's broker is active, in the broker epoch in which it fetched (rule 4,
- * KIP-903), and its directory is online. */
+ * KIP-903), its directory is online, and it is not set aside or else is needed. */
 static bool follower_is_current(const struct partition *p, const struct follower *f)
 {
-    const struct image_broker *broker = image_broker(meta_image(p->replicas->meta), f->broker);
+    const struct image *image = meta_image(p->replicas->meta);
+    const struct image_broker *broker = image_broker(image, f->broker);
     const struct image_partition *state = partition_metadata(p);
     return broker != NULL && !broker->fenced && !broker->stopping &&
            broker->epoch == f->broker_epoch &&
-           (state == NULL || image_replica_is_online(broker, state));
+           (state == NULL || (image_replica_is_online(broker, state) &&
+                              !impairment_is_spared(image, state, isr_need(p),
+                                                    (enum impairment)broker->impairment)));
 }
 
 /* A stalled follower has held the high watermark at its own end. So to come back it also needs the
@@ -478,7 +486,8 @@ void isr_progress(struct partition *p, int32_t broker, int64_t broker_epoch,
 static bool is_in_rack(const struct partition *p, int32_t id, struct text rack)
 {
     const struct image_broker *broker = image_broker(meta_image(p->replicas->meta), id);
-    return broker != NULL && !broker->fenced && broker->rack != NULL && text_is(rack, broker->rack);
+    return broker != NULL && !broker->fenced && broker->impairment == IMPAIRMENT_NONE &&
+           broker->rack != NULL && text_is(rack, broker->rack);
 }
 
 int32_t isr_preferred(const struct partition *p, struct text rack, int64_t offset)

@@ -116,10 +116,21 @@ static uint64_t space_left(const struct store *store)
                : 0;
 }
 
+static bool space_is_below(const struct store *store, uint64_t margin_max)
+{
+    uint64_t margin = min_u64(margin_max, store->space.total / 10);
+    return store->space.full || (store->space.total > 0 && space_left(store) < margin);
+}
+
 bool store_is_short_of_space(const struct store *store)
 {
-    uint64_t margin = min_u64(RESERVE_MAX, store->space.total / 10);
-    return store->space.full || (store->space.total > 0 && space_left(store) < margin);
+    return space_is_below(store, RESERVE_MAX);
+}
+
+bool store_is_nearly_full(struct store *store)
+{
+    room_appended(store);
+    return space_is_below(store, MIB(64));
 }
 
 static void space_measure(struct job *job)

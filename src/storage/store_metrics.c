@@ -66,6 +66,16 @@ uint64_t store_log_bytes(const struct store *store)
     return bytes;
 }
 
+uint64_t store_appended_bytes(const struct store *store)
+{
+    return store->stats.append_bytes;
+}
+
+bool store_has_records(const struct store *store)
+{
+    return !list_empty(&store->used_logs);
+}
+
 /* A label with the directory's path. */
 static char *directory_label(const struct store *store, const char *name)
 {

@@ -59,6 +59,7 @@ add_library(sim_life OBJECT
   faults/nemesis_rot.c
   faults/nemesis_voters.c
   faults/overlaps.c
+  faults/sickness.c
   mirror/ledger.c
   mirror/ledger_rules.c
   mirror/pair.c
@@ -104,6 +105,7 @@ add_executable(scripted
   scripted/mirrors.c
   scripted/registry.c
   scripted/replicas.c
+  scripted/sick_nodes.c
   scripted/starts.c
   scripted/steps.c
   scripted/tiering.c)

@@ -27,6 +27,10 @@ enum { LIFE_TOPICS_MAX = 4, LIFE_PRODUCERS_MAX = 60, LIFE_GROUPS_MAX = 2, LIFE_C
 
 enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes, and so the ballast */
 
+/* With the smallest tail cache, each append waits until the segment files have the append before it,
+ * and a slow disk takes almost no writes. */
+enum { LIFE_LARGE_TAIL_BYTES = 8 << 20 };
+
 /* The optional parts of a life. A seed draws a set of them, unless the options name the set. */
 enum {
     WITH_DRIVES = 1 << 0,   /* several drives in each node */
@@ -53,10 +57,16 @@ enum lasting {
     LASTING_NONE,
     LASTING_FULL,
     LASTING_OFF,
-    LASTING_CUT_OFF,
     LASTING_HANG,
     LASTING_DEAD_DISK,
+    LASTING_CUT_OFF, /* from here on, the kinds of faults/sickness.h */
     LASTING_CANNOT_DIAL,
+    LASTING_BLOCKED_PORT,
+    LASTING_BROKEN_LINK,
+    LASTING_FILLS,
+    LASTING_SLOW_DISK,
+    LASTING_SLOW_PROCESSOR,
+    LASTING_SLOW_LINK,
     LASTING_COUNT,
 };
 
@@ -144,7 +154,7 @@ struct scenario {
     unsigned n_nodes, n_drives, n_partitions; /* 0 stands for 1 */
     int16_t replication;                      /* 0: on all nodes */
     const char *topic_configs;                /* may be NULL */
-    bool has_bucket;
+    bool has_bucket, has_large_tail;
     void (*run)(struct life *life); /* once the topic t0 exists; the usual final checks follow */
 };
 

@@ -142,6 +142,9 @@ static void draw_lasting(struct life_plan *plan)
     plan->clog_ns = plan->tune_ns = plan->rest_ns = plan->jump_ns = 0;
     plan->tunes_replicas = plan->uneven = false;
     plan->producers[0].acks = -1;
+    if (plan->lasting == LASTING_SLOW_DISK) {
+        plan->tail_bytes = LIFE_LARGE_TAIL_BYTES;
+    }
 }
 
 /* The topics of all nodes come from Apache Kafka, and have its default settings. */

@@ -63,6 +63,7 @@ struct api_connection {
     struct traffic_window traffic;
     struct topic_set written, read;
     struct rewinds rewinds;
+    bool has_read_all;           /* see send_away.h */
     bool inspects_groups;        /* it has described or listed groups, as tools do */
     struct list share_sessions;  /* opened by this connection, and ended with it */
     struct response_claim claim; /* the server initialises and releases it */

@@ -14,6 +14,7 @@ enum api_flags {
     API_FIRE_AND_FORGET = 8, /* handled even if the client closes the connection right away */
     API_PRIVATE = 16,        /* advertised only to the programs of this project */
     API_LISTING = 32, /* the response grows with the cluster, so the request waits for memory */
+    API_LED = 64,     /* may wait for a partition or a coordinator that this node leads */
 };
 
 /* The lists of a request that are split into parts when they are long (src/api/long.c), so that

@@ -30,6 +30,7 @@
 #include <chronik/broker/shutdown.h>
 #include <chronik/broker/stamps.h>
 #include <chronik/broker/startup.h>
+#include <chronik/broker/vitals.h>
 #include <chronik/coord/coord.h>
 #include <chronik/mirror/mirrors.h>
 #include <chronik/http/server.h>
@@ -76,6 +77,7 @@ struct broker {
     struct membership membership;
     struct lease lease;
     struct fencing fencing;
+    struct vitals_meter vitals;
     struct readiness readiness;
     struct log_end_reporter log_ends;
     struct broker_retention retention;

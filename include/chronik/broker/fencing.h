@@ -24,8 +24,10 @@ struct fencing {
     int64_t checked_wall_ms;   /* `checked_ns` by the wall clock */
     uint64_t disk_reported_ns; /* when the disk usage was last passed to the metadata */
     unsigned n_ticks_behind; /* consecutive ticks at which the lease has waited for the metadata */
-    bool asks_for_fence;     /* such a request is in flight */
-    uint64_t ask_again_ns;   /* the image may not show the result of that request */
+    unsigned n_ticks_without_lease; /* consecutive ticks */
+    uint64_t n_set_aside;           /* how often this process was set aside */
+    bool asks_for_fence;            /* such a request is in flight */
+    uint64_t ask_again_ns;          /* the image may not show the result of that request */
     const struct fencing_reason *logged;
 };
 

@@ -9,7 +9,7 @@
  * written in the newest version up to the level that brought something (wire_version_at). Level 0
  * is all that the first release knew. */
 #define LEVEL_FEATURE "chronik.version"
-enum { LEVEL_MAX = 14 }; /* of this release */
+enum { LEVEL_MAX = 15 }; /* of this release */
 
 /* From this level on voters grant leases, and the metadata has one min.insync.replicas for all
  * nodes. */
@@ -103,6 +103,9 @@ enum { LEVEL_OF_MOVING_IN = 13 };
 /* From this level on every node keeps the audit trail, and knows ACLs for groups, topic policies,
  * the delays of share groups and preferred leader racks. */
 enum { LEVEL_OF_TEAMS = 14 };
+
+/* From this level on the controller sets impaired nodes aside (meta/impairment.h). */
+enum { LEVEL_OF_IMPAIRMENTS = 15 };
 
 /* Kafka's feature for eligible leader replicas (KIP-966). Elections use the ELR at either level;
  * level 0 only changes the ISR that clients see of a partition without a leader. */

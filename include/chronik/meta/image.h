@@ -83,8 +83,9 @@ struct image_broker {
     struct uuid incarnation;    /* new with each start of the process */
     struct uuid raft_directory; /* id of its Raft directory; changes when that is wiped */
     bool fenced;                /* does not serve: leads no partition, and is not elected */
-    bool stopping; /* in controlled shutdown: hands over its partitions, and is fenced next */
-    char *rack;    /* NULL: none */
+    bool stopping;     /* in controlled shutdown: hands over its partitions, and is fenced next */
+    int8_t impairment; /* enum impairment; a fenced broker has none */
+    char *rack;        /* NULL: none */
     struct image_endpoint *endpoints;
     struct image_directory *directories;
     unsigned n_endpoints, n_directories;

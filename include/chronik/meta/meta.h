@@ -183,6 +183,10 @@ void meta_quorum(struct meta *meta, struct meta_quorum *ret_quorum);
  * size of all logs. */
 void meta_note_disk(struct meta *meta, const struct disk_space *space, uint64_t log_bytes);
 
+/* Sets the vitals that are reported to the controller (impairment.h). */
+struct vitals;
+void meta_note_vitals(struct meta *meta, const struct vitals *vitals);
+
 void meta_metrics(struct meta *meta, struct metrics *metrics);
 
 /* ---- requests ---------------------------------------------------------------------------------*/

@@ -57,6 +57,9 @@ void feeds_release(struct replicas *replicas);
 /* The link has room again. */
 void feed_drained(struct feed *feed);
 
+/* Returns the loop time since which records are in flight and the follower is silent, or 0. */
+uint64_t feed_waits_since_ns(const struct feed *feed);
+
 /* Handles a frame from the follower. Returns 0, or -EBADMSG: close the link. */
 int feed_receive(struct feed *feed, struct bytes frame);
 

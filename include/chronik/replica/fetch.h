@@ -27,6 +27,7 @@ struct fetch {
     bool committed;   /* isolation level read_committed */
     bool any_replica; /* the client may read from followers (Fetch version 11 and later) */
     bool all_entries; /* a full fetch: unchanged entries are results, too */
+    bool is_refused;  /* every partition gets NOT_LEADER_OR_FOLLOWER */
     struct text rack; /* of the client; null: none. Kept until `done` */
     /* Returns an error if the client may not read the entry. NULL: it may read all. */
     enum kafka_error (*admits)(struct fetch *fetch, const struct fetch_entry *entry);

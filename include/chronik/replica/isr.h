@@ -9,7 +9,8 @@
  * It does not move while the committed set is smaller than min.insync.replicas (KIP-966). A
  * follower is proposed for the set when it durably has everything that is committed and everything
  * from before this leader; it is proposed for removal when it has not durably caught up for
- * replica.lag.time.max.ms. */
+ * replica.lag.time.max.ms. A follower that is set aside (meta/impairment.h) is proposed only if the
+ * set needs it. */
 #ifndef CHRONIK_REPLICA_ISR_H
 #define CHRONIK_REPLICA_ISR_H
 

@@ -164,6 +164,9 @@ struct peer_link *peers_accepted(const struct peers *peers, int32_t peer,
  * links that it gives up, and a firewall resets connections or drops their packets. */
 bool peers_has_hung_up(const struct peers *peers, int32_t peer);
 
+/* Returns true if this node wants a link to the peer for metadata or records, and has none. */
+bool peers_lack_link(const struct peers *peers, int32_t peer);
+
 /* Returns a peer that is connected to this node, but could not be dialled for seconds; or -1. */
 int32_t peers_find_one_way(const struct peers *peers);
 

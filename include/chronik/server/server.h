@@ -82,6 +82,10 @@ void server_pass_to_http(struct server *server, const char *name, struct http_se
  * connections. */
 void server_user_changed(struct server *server, struct text user);
 
+/* Closes the connections that wait for a partition or a coordinator, as the death of this node
+ * would. */
+void server_send_away(struct server *server);
+
 /* Closes the connections that have logged in with a removed delegation token. */
 void server_token_removed(struct server *server, struct text id);
 

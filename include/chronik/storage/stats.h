@@ -15,6 +15,12 @@ void store_space(struct store *store, struct store_space *ret_space);
 /* Bytes of all logs. */
 uint64_t store_log_bytes(const struct store *store);
 
+/* Bytes that were appended since the store was opened. */
+uint64_t store_appended_bytes(const struct store *store);
+
+/* Returns true if a log of the store has had a segment. */
+bool store_has_records(const struct store *store);
+
 /* The number of segments, and of producers whose state the log holds. */
 uint32_t log_segments(const struct log *log);
 size_t log_producer_count(const struct log *log);

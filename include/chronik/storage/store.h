@@ -198,6 +198,10 @@ int store_writable(const struct store *store);
 /* Returns true if the disk is full, or within a tenth of its size (at most 5 GiB) of that. */
 bool store_is_short_of_space(const struct store *store);
 
+/* Returns true if the disk is within a tenth of its size (at most 64 MiB) of being full.
+ * Starts a measurement if the last one is a second old. */
+bool store_is_nearly_full(struct store *store);
+
 /* The largest append that the journal can take, in bytes. */
 uint64_t store_append_max(const struct store *store);
 

@@ -14,6 +14,7 @@
  * errors from 16 on (KIP-951). */
 #include "handlers.h"
 
+#include <chronik/api/send_away.h>
 #include <chronik/wire/api.h>
 #include <chronik/wire/counter.h>
 
@@ -117,7 +118,7 @@ static struct fetch_session *continued_session(struct request *request, enum kaf
 {
     const struct fetch_request *in = request->body;
     struct fetch_session *session = session_cache_find(&request->api->sessions, in->session_id);
-    if (session == NULL) {
+    if (session == NULL || request->api->replicas->may_be_replaced) { /* see send_away.h */
         *ret_error = KAFKA_FETCH_SESSION_ID_NOT_FOUND;
         return NULL;
     }
@@ -316,6 +317,9 @@ static void fetch_request_end(struct request *request)
         session_close(session->cache, session);
     }
     reply->session_id = session->id;
+    if (request->api->replicas->may_be_replaced) {
+        send_away_note_fetch(request, &state->fetch);
+    }
     fetch_finish(&state->fetch);
     request_reply(request);
 }
@@ -372,11 +376,15 @@ static void fetch_request_read(struct request *request)
         fetch_request_end(request);
         return;
     }
-    if (in->session_epoch == EPOCH_INITIAL && session->entries.n > 0) {
+    if (in->session_epoch == EPOCH_INITIAL && session->entries.n > 0 &&
+        !request->api->replicas->may_be_replaced) {
         session_cache_add(session->cache, session);
     }
     state->fetch.wait_ns = fetch_request_wait_ns(request, session);
     state->fetch.claim = connection_claim(request);
+    if (request->api->replicas->may_be_replaced) {
+        send_away_limit_fetch(request, &state->fetch);
+    }
     request->cancel = fetch_request_cancel;
     fetch_start(&state->fetch);
 }

@@ -11,8 +11,7 @@
  * milliseconds, in which this node notices the death as well; and if this node's link to the leader
  * of a requested partition has just broken, it waits up to a second for the election.
  *
- * Clients keep asking a node that answers. So a node that cannot apply the metadata does not name
- * itself as a leader, and closes the connection after a response about named topics.
+ * A node that may have been replaced sends its clients away (chronik/api/send_away.h).
  *
  * A request for all topics omits those that the client may not describe. A named one gets
  * TOPIC_AUTHORIZATION_FAILED, whether it exists or not.
@@ -22,7 +21,7 @@
 #include "changes.h"
 #include "handlers.h"
 
-#include <chronik/api/connections.h>
+#include <chronik/api/send_away.h>
 #include <chronik/meta/topic_kind.h>
 #include <chronik/wire/api.h>
 
@@ -108,8 +107,7 @@ static void metadata_fill_partition(struct request *request, const struct image_
     }
     enum kafka_error missing =
         sets.n_replicas < from->n_replicas ? KAFKA_REPLICA_NOT_AVAILABLE : KAFKA_NONE;
-    bool has_resigned =
-        request->api->replicas->is_outdated && from->leader == request->api->node_id;
+    bool has_resigned = from->leader == request->api->node_id && send_away_hides_leader(request);
     to->leader_id = has_resigned ? -1 : from->leader;
     to->error = to->leader_id < 0 ? KAFKA_LEADER_NOT_AVAILABLE : missing;
     to->partition_index = index;
@@ -273,16 +271,6 @@ static bool metadata_more(struct request *request)
     return true;
 }
 
-/* A new connection stays open, because a client may give up if it loses its only connection before
- * it has learned of the other brokers. */
-static bool metadata_sends_away(const struct request *request)
-{
-    const struct metadata_request *in = request->body;
-    const struct api_connection *connection = request_connection(request);
-    return request->api->replicas->is_outdated && in->n_topics > 0 && connection != NULL &&
-           loop_now_ns(request->api->loop) > connection->traffic.since_ns + NS_PER_S;
-}
-
 static void metadata_end(struct request *request)
 {
     enum { RECHECK_MS = 5 };
@@ -298,7 +286,7 @@ static void metadata_end(struct request *request)
         out->cluster_authorized_operations =
             authorized_operations(request, ACL_CLUSTER, text_of(ACL_CLUSTER_NAME));
     }
-    request_finish(request, metadata_sends_away(request) ? REQUEST_LAST : REQUEST_REPLY);
+    request_finish(request, send_away_metadata_outcome(request));
 }
 
 static void metadata_answer(struct metadata_state *state)

@@ -12,6 +12,7 @@
  * partitions from 6 on (KIP-932). */
 #include "handlers.h"
 
+#include <chronik/api/send_away.h>
 #include <chronik/meta/features.h>
 
 enum { GROUP = 0, TRANSACTION = 1, SHARE = 2 };
@@ -50,7 +51,7 @@ static enum kafka_error coordinator_find(const struct request *request, enum coo
     const struct image_endpoint *endpoint =
         broker != NULL && !broker->fenced ? api_endpoint(request->api, broker, request->listener)
                                           : NULL;
-    if (endpoint == NULL) {
+    if (endpoint == NULL || (leader == api->node_id && api->replicas->may_be_replaced)) {
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     *ret_node = leader;
@@ -145,7 +146,7 @@ static void coordinator_answer(struct request *request)
             find_one(request, in->coordinator_keys[i], &out->coordinators[i]);
         }
     }
-    request_reply(request);
+    request_finish(request, send_away_coordinator_outcome(request));
 }
 
 static void topic_is_there(struct coord_want *want)

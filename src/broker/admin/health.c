@@ -375,6 +375,7 @@ static const struct {
     bool is_cluster_wide;
 } HEALTH_CHECKS[] = {
     { "disk-writes", health_check_disk_writes, false },
+    { "impairments", health_check_impairments, true },
     { "leaders", health_check_leaders, false },
     { "coordinators", health_check_coordinators, false },
     { "damage", health_check_damage, false },
@@ -532,6 +533,9 @@ void health_start(struct broker *broker)
         &broker->metrics, "chronikd_disk_full_in_seconds",
         "Time until the disk is full at the current rate, or +Inf if the logs do not grow.", "",
         health_disk_full_in_s, broker);
+    metrics_counter(&broker->metrics, "chronikd_nodes_set_aside_total",
+                    "How often this node was set aside as full, slow or unreachable.", "",
+                    &broker->fencing.n_set_aside);
     timer_init(&broker->health.sample_timer, broker->loop, health_tick);
     timer_set_in(&broker->health.sample_timer, NS_PER_S);
 }

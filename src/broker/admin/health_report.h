@@ -77,6 +77,9 @@ void health_check_spare_replicas(struct health_report *report);
 void health_check_directories(struct health_report *report);
 void health_check_strays(struct health_report *report);
 
+/* health_nodes.c */
+void health_check_impairments(struct health_report *report);
+
 /* health_mirrors.c */
 void mirrors_check_health(struct health_report *report);
 

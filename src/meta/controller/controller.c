@@ -351,7 +351,7 @@ void controller_elector(const struct controller *c, struct decision *d, struct e
         if (controller_broker_is_gone(c, b)) {
             elector_take_down(ret_e, b->id);
         }
-        if (broker_duty(c->image, b->id) != DUTY_ACTIVE) {
+        if (broker_duty(c->image, b->id) != DUTY_ACTIVE || b->impairment != IMPAIRMENT_NONE) {
             elector_rest(ret_e, b->id);
         }
         if (d->level >= LEVEL_OF_MOVES) { /* below this level no duty would finish a waiting move */
@@ -370,6 +370,11 @@ void controller_batch_elector(const struct controller *c, struct decision *d, st
     controller_elector(c, d, ret_e);
     ret_e->limit = d->level >= LEVEL_OF_SCALE ? c->changes_max : 0;
     ret_e->cursor = c->cursor;
+    for (size_t i = 0; i < c->n_nodes; i++) {
+        if (c->nodes[i].watch.is_on_probation) {
+            elector_rest(ret_e, c->nodes[i].id);
+        }
+    }
 }
 
 void decision_add_changes(struct decision *d, int item, struct elector *e)
@@ -428,6 +433,11 @@ void controller_forget(struct controller *c)
     for (size_t i = 0; i < c->n_ends; i++) {
         free(c->ends[i].items);
     }
+    for (size_t i = 0; i < c->n_nodes; i++) {
+        c->nodes[i].watch = (struct node_watch){ 0 };
+    }
+    c->watched_ns = c->relieved_at = 0;
+    c->relief_due = c->relief_waits = false;
     kafka_brokers_release(&c->kafka);
     c->awaits_reports = false;
     c->n_registrants = 0;

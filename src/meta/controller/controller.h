@@ -36,6 +36,7 @@
  *   controller_mount.c       read-only topics of other clusters
  *   controller_mirror*.c     mirrors of other clusters
  *   controller_duties.c      work without a request: fencing, elections, leader balance
+ *   controller_watch.c       impaired nodes, as triage.c finds them; probation
  *   placement.c              assignment of new replicas to brokers
  *   moves.c                  which replicas move next, and why
  *   move_brokers.c           the view of brokers that moves.c uses
@@ -48,6 +49,7 @@
 #include "meta/image/command_kind.h"
 #include "meta/message.h"
 
+#include "controller_watch.h"
 #include "elector.h"
 #include "kafka_brokers.h"
 
@@ -90,6 +92,7 @@ struct controller_node {
      * shutdowns were clean. An older copy of a disk cannot have recorded the latest shutdown. */
     struct uuid clean_incarnation;
     int64_t clean_since;
+    struct node_watch watch;
 };
 
 /* A node that asked to register before the cluster was formed. */
@@ -148,6 +151,10 @@ struct controller {
     bool hands_over;   /* a move waits until a departing leader has learned of its successor */
     int32_t *overdue;  /* brokers that have been absent for too long (auto_reassign.c) */
     size_t n_overdue;
+    uint64_t watched_ns;  /* when controller_watch() last ran; 0: never */
+    bool relief_due;      /* an impaired broker may have partitions left to give up */
+    bool relief_waits;    /* it stays in an ISR until it has learned of its successor */
+    uint64_t relieved_at; /* the image's index at the last scan for such partitions */
 };
 
 /* Clears the volatile state; call it when this node becomes the controller or ceases to be. */
@@ -403,7 +410,8 @@ bool controller_fencing_may_be_due(const struct controller *c);
 /* Initialises an elector with the controller's knowledge of the brokers' liveness. */
 void controller_elector(const struct controller *c, struct decision *d, struct elector *ret_e);
 
-/* Like controller_elector(), for an event that may take several entries from LEVEL_OF_SCALE on. */
+/* Like controller_elector(), for an event that may take several entries from LEVEL_OF_SCALE on.
+ * These events are the controller's own choices, in which brokers on probation rest. */
 void controller_batch_elector(const struct controller *c, struct decision *d,
                               struct elector *ret_e);
 

@@ -7,6 +7,7 @@
  *   fencing    brokers that are gone lose their leaderships and their places in in-sync sets: all
  *              such brokers at once, in batches of partitions. The last entry fences them
  *   stopping   the further batches of a controlled shutdown
+ *   relief     impaired brokers are recorded, and give up what others can do (controller_watch.c)
  *   electing   for elections that waited for replicas that may return (rule 17)
  *   min ISR    the value from the controller's file is stored (controller_configs.c)
  *   racks      the default leader racks from that file are stored too (controller_racks.c)
@@ -177,9 +178,17 @@ static void balance_leaders(struct controller *c, struct decision *d)
 /* ---- the table --------------------------------------------------------------------------------*/
 
 static void (*const DUTIES[])(struct controller *c, struct decision *d) = {
-    fence_gone_brokers,           relieve_stopping_brokers, controller_sync_min_isr,
-    controller_remember_defaults, elect_leaderless,         controller_record_bucket,
-    controller_sync_leader_racks, controller_move,          balance_leaders,
+    fence_gone_brokers,
+    relieve_stopping_brokers,
+    controller_record_impairments,
+    controller_relieve_impaired,
+    controller_sync_min_isr,
+    controller_remember_defaults,
+    elect_leaderless,
+    controller_record_bucket,
+    controller_sync_leader_racks,
+    controller_move,
+    balance_leaders,
 };
 
 void controller_decide_duty(struct controller *c, struct decision *d)

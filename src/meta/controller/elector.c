@@ -11,6 +11,7 @@
 
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/impairment.h>
 #include <chronik/meta/leader_racks.h>
 
 enum { WAITS = -2 }; /* beside NO_LEADER: the election waits for reports of log ends */
@@ -803,6 +804,53 @@ void elector_stop(struct elector *e, int32_t broker)
     struct elector_brokers one = { .ids = &broker, .n = 1 };
     elector_take_down(e, broker);
     elector_scan(e, &one, depends_on, plan_stop);
+}
+
+static bool is_in_sync_on(const struct image_partition *p, const struct elector_brokers *brokers)
+{
+    return p->leader != NO_LEADER && has_any(p->isr, p->n_isr, brokers);
+}
+
+static void plan_relieve(struct elector *e, struct plan *plan,
+                         const struct elector_brokers *impaired)
+{
+    const struct image_partition *now = plan->now;
+    unsigned need = plan_need(e, plan, now->n_replicas, now->n_adding);
+    struct elector_set unimpaired = plan->isr;
+    for (size_t i = 0; i < impaired->n; i++) {
+        elector_drop(&unimpaired, impaired->ids[i]);
+    }
+    int32_t successor = plan_first_serving(e, plan, &unimpaired);
+    if (is_among(impaired, plan->leader) && successor != NO_LEADER) {
+        plan->leader = successor;
+    }
+    for (size_t i = 0; i < impaired->n && successor != NO_LEADER; i++) {
+        int32_t id = impaired->ids[i];
+        enum impairment impairment = (enum impairment)image_broker(e->image, id)->impairment;
+        if (!has(&plan->isr, id) || !impairment_is_spared(e->image, now, need, impairment)) {
+            continue;
+        }
+        if (id == now->leader || plan_may_think_it_leads(e, plan, id)) {
+            e->hands_over = true; /* rule 12 */
+        } else {
+            elector_drop(&plan->isr, id);
+            check(is_large_enough(e, plan) && has(&plan->isr, plan->leader));
+        }
+    }
+}
+
+void elector_relieve(struct elector *e)
+{
+    struct elector_brokers impaired = { 0 };
+    for (size_t i = 0; i < image_broker_count(e->image); i++) {
+        if (image_broker_at(e->image, i)->impairment != IMPAIRMENT_NONE) {
+            elector_put(&impaired, image_broker_at(e->image, i)->id);
+        }
+    }
+    if (impaired.n > 0) {
+        elector_scan(e, &impaired, is_in_sync_on, plan_relieve);
+    }
+    free(impaired.ids);
 }
 
 void elector_set_isr(struct elector *e, const struct image_topic *topic, int32_t partition,

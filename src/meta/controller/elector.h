@@ -123,7 +123,7 @@ struct elector {
     struct elector_directories directories;
     bool ends_timed_out; /* the grace period for missing reports is over */
     bool waits;          /* out: an election waits for reports of log ends */
-    bool hands_over;     /* out: a move waits for a broker to learn that it no longer leads */
+    bool hands_over;     /* out: a change waits for a broker to learn that it no longer leads */
     bool own_moves;      /* new moves are the controller's own, not an operator's */
     bool lost;           /* the restarting broker has lost its directory, or was removed */
     bool accepts_loss;   /* data that only the restarting broker had is given up */
@@ -188,6 +188,10 @@ void elector_forget_eligible(struct elector *e, struct text topic);
 
 /* A broker is about to stop: other replicas take over where they can. */
 void elector_stop(struct elector *e, int32_t broker);
+
+/* Impaired brokers hand over their leaderships, and leave the ISRs that can spare them. A former
+ * leader leaves when it has learned of its successor, as in elector_reassign(). */
+void elector_relieve(struct elector *e);
 
 /* Gives partitions back to their preferred leaders where these are in sync, or else to a replica in
  * a better leader rack than the leader's; at most `max` changes. */

@@ -42,9 +42,7 @@ static struct move *move_of(struct elector *e, const struct image_partition *now
     return m;
 }
 
-/* Returns true if the broker may still consider itself the leader. One that does not serve no
- * longer does. */
-static bool may_consider_itself_leader(const struct elector *e, const struct plan *plan, int32_t id)
+bool plan_may_think_it_leads(const struct elector *e, const struct plan *plan, int32_t id)
 {
     for (size_t i = 0; i < e->n_applied; i++) {
         if (e->applied[i].broker == id) {
@@ -62,7 +60,7 @@ static void elector_retire(struct elector *e, struct plan *plan, const struct el
     int32_t successor = plan_first_serving(e, plan, &stay);
     bool waits = false;
     for (unsigned i = 0; i < ids->n; i++) {
-        waits = waits || may_consider_itself_leader(e, plan, ids->ids[i]);
+        waits = waits || plan_may_think_it_leads(e, plan, ids->ids[i]);
     }
     if (!waits || successor == NO_LEADER) {
         /* Remove the replicas from all sets, and elect another leader if necessary. */

@@ -67,6 +67,10 @@ int32_t plan_first_serving(const struct elector *e, const struct plan *plan,
 /* Chooses a leader, unless the current one can stay; elector.h has the order. */
 void plan_elect(struct elector *e, struct plan *plan);
 
+/* Returns true if the broker may still consider itself the leader. A broker that does not serve no
+ * longer does. */
+bool plan_may_think_it_leads(const struct elector *e, const struct plan *plan, int32_t id);
+
 /* Finishes the partition's move if that is possible now. */
 void plan_finish_move(struct elector *e, struct plan *plan);
 

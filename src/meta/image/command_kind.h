@@ -32,6 +32,7 @@ enum command_kind {
     COMMAND_SET_TOPIC_MIRROR = 27,
     COMMAND_SET_MIRRORED = 28,
     COMMAND_APPEND_EVENTS = 29,
+    COMMAND_SET_IMPAIRMENT = 30,
 };
 
 /* Values of command_change_partitions that leave a field unchanged. */

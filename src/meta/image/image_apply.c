@@ -178,8 +178,21 @@ static struct apply_result set_broker_state(struct image *image, const void *bod
         }
     }
     if (b->fenced) {
+        b->impairment = 0;
         depose(image, b->id);
     }
+    NOTIFY(image, broker_changed, b);
+    return APPLIED;
+}
+
+static struct apply_result set_impairment(struct image *image, const void *body)
+{
+    const struct command_set_impairment *c = body;
+    struct image_broker *b = broker_in_epoch(image, c->id, c->epoch);
+    if (b == NULL || b->fenced || image_level(image) < LEVEL_OF_IMPAIRMENTS) {
+        return refused(KAFKA_STALE_BROKER_EPOCH);
+    }
+    b->impairment = c->impairment;
     NOTIFY(image, broker_changed, b);
     return APPLIED;
 }
@@ -739,6 +752,7 @@ static struct apply_result (*const APPLY[])(struct image *image, const void *bod
     [COMMAND_SET_TOPIC_MIRROR] = image_apply_set_topic_mirror,
     [COMMAND_SET_MIRRORED] = image_apply_set_mirrored,
     [COMMAND_APPEND_EVENTS] = apply_append_events,
+    [COMMAND_SET_IMPAIRMENT] = set_impairment,
 };
 
 /* The commands that always count for image_revision(). */

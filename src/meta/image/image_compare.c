@@ -96,7 +96,7 @@ static void compare_resources(const struct notifier *notifier, const struct imag
 static bool brokers_equal(const struct image_broker *a, const struct image_broker *b)
 {
     bool equal = a->epoch == b->epoch && a->fenced == b->fenced && a->stopping == b->stopping &&
-                 a->n_directories == b->n_directories;
+                 a->impairment == b->impairment && a->n_directories == b->n_directories;
     for (unsigned i = 0; equal && i < a->n_directories; i++) {
         equal = a->directories[i].known == b->directories[i].known &&
                 a->directories[i].offline == b->directories[i].offline;

@@ -16,8 +16,10 @@
  *                end before the digest, or before the set
  *   reply        1 index uint64 of the image; 9 id uint64 of the Raft replica, 0 if none; 17 size
  *                uint64 of the log directory's file system, 25 its free bytes; 33 uint8 1: the
- *                replica is empty and waits to be added; 34 size uint64 of all logs. In older
- *                releases only observers reply, with the first field only
+ *                replica is empty and waits to be added; 34 size uint64 of all logs; 42 vitals.
+ *                Older releases end before the vitals, or only observers reply, with the first field
+ *   vitals       0 room uint8, 1 disk_ms uint32, 5 loop_ms uint32, 9 written_kb uint32; 13 for each
+ *                of two links its peer int32, delay_ms uint32, and uint8 1: it is broken
  *
  * A request is sent in the highest version that both releases know (meta/features.h).
  *
@@ -50,6 +52,9 @@ enum {
     HEARTBEAT_DIGEST = 12,
     REPLY_BYTES = 42,
     REPLY_BYTES_MIN = 9,
+    VITALS_HEAD = 13,
+    VITALS_LINK = 9,
+    VITALS_BYTES = VITALS_HEAD + 2 * VITALS_LINK,
     REPLICAS_HEAD = 17,
 };
 
@@ -108,10 +113,24 @@ void meta_send_heartbeat(struct meta *meta, int32_t peer)
     meta_frame_send(meta, peer, &frame);
 }
 
+static void put_vitals(uint8_t *to, const struct vitals *v)
+{
+    to[0] = (uint8_t)v->room;
+    store_be32(to + 1, v->disk_ms);
+    store_be32(to + 5, v->loop_ms);
+    store_be32(to + 9, v->written_kb);
+    for (size_t i = 0; i < countof(v->links); i++) {
+        uint8_t *link = to + VITALS_HEAD + i * VITALS_LINK;
+        store_be32(link, (uint32_t)v->links[i].peer);
+        store_be32(link + 4, v->links[i].delay_ms);
+        link[8] = v->links[i].is_broken;
+    }
+}
+
 void meta_send_heartbeat_reply(struct meta *meta, int32_t peer)
 {
     struct chain frame = { 0 };
-    uint8_t *to = chain_reserve(&frame, REPLY_BYTES);
+    uint8_t *to = chain_reserve(&frame, REPLY_BYTES + VITALS_BYTES);
     to[0] = FRAME_HEARTBEAT_REPLY;
     store_be64(to + 1, image_index(meta->image));
     store_be64(to + 9, meta->replica.node != NULL ? meta->replica.config.id : 0);
@@ -119,6 +138,7 @@ void meta_send_heartbeat_reply(struct meta *meta, int32_t peer)
     store_be64(to + 25, meta->heartbeat.disk_space.available);
     to[33] = meta->replica.node != NULL && meta_replica_is_empty(meta);
     store_be64(to + 34, meta->heartbeat.log_bytes);
+    put_vitals(to + REPLY_BYTES, &meta->heartbeat.vitals);
     meta_frame_send(meta, peer, &frame);
 }
 
@@ -290,6 +310,20 @@ static int receive_heartbeat(struct meta *meta, struct meta_peer *peer, struct b
     return 0;
 }
 
+static struct vitals take_vitals(const uint8_t *from)
+{
+    struct vitals v = { .room = (enum vitals_room)min_u64(from[0], VITALS_ROOM_NONE),
+                        .disk_ms = load_be32(from + 1),
+                        .loop_ms = load_be32(from + 5),
+                        .written_kb = load_be32(from + 9) };
+    for (size_t i = 0; i < countof(v.links); i++) {
+        const uint8_t *link = from + VITALS_HEAD + i * VITALS_LINK;
+        v.links[i] =
+            (struct vitals_link){ (int32_t)load_be32(link), load_be32(link + 4), link[8] != 0 };
+    }
+    return v;
+}
+
 static int receive_heartbeat_reply(struct meta *meta, struct meta_peer *peer, struct bytes frame)
 {
     if (frame.len < REPLY_BYTES_MIN) {
@@ -304,6 +338,10 @@ static int receive_heartbeat_reply(struct meta *meta, struct meta_peer *peer, st
         node->disk_bytes = load_be64(frame.data + 17);
         node->disk_free = load_be64(frame.data + 25);
         node->disk_logs = load_be64(frame.data + 34);
+    }
+    if (frame.len >= REPLY_BYTES + VITALS_BYTES) {
+        node->watch.vitals = take_vitals(frame.data + REPLY_BYTES);
+        node->watch.reported_ns = loop_now_ns(meta->loop);
     }
     if (node->applied >= image_index(meta->image)) {
         peer->caught_up_ms = loop_wall_ms(meta->loop);

@@ -17,6 +17,27 @@ void meta_heartbeat_now(struct meta *meta, const struct meta_peer *peer)
     }
 }
 
+/* An impaired controller resigns once its impairment is recorded. */
+static void heartbeat_watch(struct meta *meta)
+{
+    struct controller *c = &meta->controller;
+    const struct image_broker *self = image_broker(meta->image, meta->node_id);
+    c->now_ns = loop_now_ns(meta->loop);
+    if (controller_watch(c, meta->liveness.session_ns)) {
+        meta_controller_recheck(meta);
+    }
+    if (self != NULL && self->impairment != IMPAIRMENT_NONE && !c->relief_due) {
+        meta_resign_to_unimpaired(meta);
+    }
+}
+
+void meta_note_vitals(struct meta *meta, const struct vitals *vitals)
+{
+    struct node_watch *own = &controller_find_node(&meta->controller, meta->node_id)->watch;
+    meta->heartbeat.vitals = own->vitals = *vitals;
+    own->reported_ns = loop_now_ns(meta->loop);
+}
+
 static void heartbeat_all(struct timer *timer)
 {
     struct meta *meta = container_of(timer, struct meta, heartbeat.timer);
@@ -26,9 +47,18 @@ static void heartbeat_all(struct timer *timer)
     timer_set_in(timer, meta->liveness.session_ns / HEARTBEATS);
 }
 
+static void heartbeat_tick(struct timer *timer)
+{
+    struct meta *meta = container_of(timer, struct meta, heartbeat.timer);
+    heartbeat_all(timer);
+    if (meta_runs(meta) && meta->role.ready) {
+        heartbeat_watch(meta);
+    }
+}
+
 void meta_heartbeat_init(struct meta *meta)
 {
-    timer_init(&meta->heartbeat.timer, meta->loop, heartbeat_all);
+    timer_init(&meta->heartbeat.timer, meta->loop, heartbeat_tick);
 }
 
 void meta_heartbeat_work(struct meta *meta)

@@ -4,6 +4,7 @@
 
 #include <chronik/io/file.h>
 #include <chronik/io/timer.h>
+#include <chronik/meta/impairment.h>
 #include <chronik/meta/meta.h>
 
 #include "meta/history.h"
@@ -17,6 +18,7 @@ struct meta_heartbeat {
     /* What this node reports of its log directory in replies; 0 if unknown. */
     struct disk_space disk_space;
     uint64_t log_bytes;
+    struct vitals vitals;
 };
 
 void meta_heartbeat_init(struct meta *meta);

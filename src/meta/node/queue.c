@@ -249,6 +249,8 @@ void meta_controller_role(struct meta *meta)
     }
     if (meta->role.ready && !meta->queue.role_logged) {
         meta->queue.role_logged = true;
+        c->now_ns = loop_now_ns(meta->loop);
+        controller_watch(c, meta->liveness.session_ns);
         diag_info(meta->diag, DIAG_ELECTOR, "this node is the controller term=%" PRIu64,
                   meta->role.term);
     }
@@ -259,7 +261,7 @@ void meta_controller_role(struct meta *meta)
 
 /* The successor is the live, serving voter with the longest log. Among equals it is the one whose
  * id comes next after `after`, wrapping around. */
-static bool resign_after(struct meta *meta, int32_t after)
+static bool resign_after(struct meta *meta, int32_t after, bool may_be_impaired)
 {
     uint32_t best_distance = 0;
     uint64_t best = 0, best_match = 0;
@@ -270,6 +272,8 @@ static bool resign_after(struct meta *meta, int32_t after)
                  match = raft_node_match(meta->replica.node, id);
         bool fits = id != 0 && node->votes && node->id != meta->node_id && !node->gone &&
                     broker_usable(meta->image, node->id) &&
+                    (may_be_impaired ||
+                     image_broker(meta->image, node->id)->impairment == IMPAIRMENT_NONE) &&
                     !raft_node_went_back(meta->replica.node, id);
         has_successor = has_successor || fits;
         uint32_t distance = (uint32_t)node->id - (uint32_t)after;
@@ -285,14 +289,19 @@ static bool resign_after(struct meta *meta, int32_t after)
     return has_successor;
 }
 
+bool meta_resign_to_unimpaired(struct meta *meta)
+{
+    return resign_after(meta, -1, false);
+}
+
 bool meta_resign(struct meta *meta)
 {
-    return resign_after(meta, -1);
+    return meta_resign_to_unimpaired(meta) || resign_after(meta, -1, true);
 }
 
 bool meta_resign_to_next(struct meta *meta)
 {
-    return resign_after(meta, meta->node_id);
+    return resign_after(meta, meta->node_id, true);
 }
 
 void meta_controller_applied(struct meta *meta, uint64_t index)

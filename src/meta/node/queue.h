@@ -67,6 +67,9 @@ void meta_controller_forget(struct meta *meta, const struct meta_request *reques
 void meta_controller_drop_old_incarnations(struct meta *meta, int32_t node,
                                            const struct uuid *incarnation);
 
+/* Like meta_resign(), but an impaired voter is no successor. */
+bool meta_resign_to_unimpaired(struct meta *meta);
+
 /* Call it after any event that a postponed decision may depend on. */
 void meta_controller_recheck(struct meta *meta);
 

@@ -182,6 +182,7 @@ static void end_registration(const struct image *image, struct broker_entry *ent
     b->epoch = (int64_t)image->index;
     b->incarnation = UUID_ZERO;
     b->fenced = true;
+    b->impairment = 0;
     b->stopping = false;
     entry->open = 0;
     entry->n_results = 0;

@@ -131,8 +131,9 @@ static struct partition *fetch_admit(struct fetch *fetch, struct fetch_entry *en
     error = fetch->any_replica ? partition_check_replica(p, entry->leader_epoch)
                                : partition_check_leader(p, entry->leader_epoch);
     if (error == KAFKA_NONE) {
-        error =
-            p->replicas->is_outdated ? KAFKA_NOT_LEADER_OR_FOLLOWER : fetch_check_offset(p, entry);
+        bool is_sent_away = fetch->is_refused || p->replicas->is_outdated ||
+                            (p->replicas->is_set_aside && p->role == PARTITION_FOLLOWER);
+        error = is_sent_away ? KAFKA_NOT_LEADER_OR_FOLLOWER : fetch_check_offset(p, entry);
     }
     if (error != KAFKA_NONE) {
         fetch_refuse(fetch, entry, error);

@@ -95,6 +95,11 @@ void feed_drained(struct feed *feed)
     feed_run_soon(feed);
 }
 
+uint64_t feed_waits_since_ns(const struct feed *feed)
+{
+    return feed != NULL && feed->in_flight > 0 ? feed->quiet_ns : 0;
+}
+
 void feed_free(struct feed *feed)
 {
     if (feed == NULL) {

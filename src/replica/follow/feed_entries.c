@@ -97,6 +97,9 @@ void feed_note_sent(struct feed_entry *entry, int64_t next, uint64_t bytes)
         .sent_ns = loop_now_ns(entry->feed->replicas->loop),
         .in_flight = entry->feed->in_flight + bytes,
     };
+    if (entry->feed->in_flight == 0) {
+        entry->feed->quiet_ns = loop_now_ns(entry->feed->replicas->loop);
+    }
     entry->in_flight += bytes;
     entry->feed->in_flight += bytes;
 }

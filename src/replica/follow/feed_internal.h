@@ -86,6 +86,7 @@ struct feed {
     struct list held; /* entries that wait for a read, the pace, or other entries' progress */
     unsigned n_reads;
     uint64_t in_flight; /* bytes, of all partitions */
+    uint64_t quiet_ns;  /* the follower's last frame, or the first send after an idle time */
     struct feed_window window;
     struct follower_throttles *throttles;
     uint64_t paced_until_ns; /* see throttle_pace_copy() */

@@ -135,6 +135,7 @@ int feed_receive(struct feed *feed, struct bytes frame)
         return -EBADMSG;
     }
     struct bytes body = bytes_part(frame, 1, frame.len - 1);
+    feed->quiet_ns = loop_now_ns(feed->replicas->loop);
     switch (frame.data[0]) {
     case FEED_FETCH:
         return receive_fetch(feed, body);

@@ -10,6 +10,7 @@
 enum {
     RETRY_MS = 20,    /* after an error that the next metadata may resolve */
     REPAIR_MS = 200,  /* after any other error */
+    FULL_MS = 1000,   /* the disk is full: the fetch only learns the leader's log start */
     BROKEN_MS = 2000, /* the leader cannot read */
 };
 

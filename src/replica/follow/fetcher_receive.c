@@ -6,9 +6,9 @@
  *   - The leader has the records in the bucket only: the log skips them (chronik/replica/remote.h).
  *   - The leader has purged tombstones that this replica never got: the log is fetched again.
  *   - The leader cannot read its log: the records are restored from this node's backup files.
- *   - The store has no room: the records are dropped and requested again later, and the leader
- *     removes the replica from the in-sync set if that takes long. On the catch-up stream the
- *     chunk is kept instead: it was charged already, and the next might find no room either. */
+ *   - The store has no room: the records are dropped and requested again later. On the catch-up
+ *     stream the chunk is kept instead: it was charged already, and the next might find no room
+ *     either. The leader's log start still applies, because retention may be what frees space. */
 #include "fetcher_internal.h"
 
 #include <chronik/meta/meta.h>
@@ -107,7 +107,7 @@ static bool append_fetched(struct partition *p, struct bytes records, int64_t hi
         p->replicas->refused_bytes += records.len;
         buf_put(&p->following.refused, records.data, records.len);
     }
-    fetcher_request_later(p, REPAIR_MS);
+    fetcher_request_later(p, error == -ENOSPC ? FULL_MS : REPAIR_MS);
     return false;
 }
 
@@ -150,7 +150,7 @@ void fetcher_retry(struct partition *p)
     int64_t end = log_end(p->log);
     p->replicas->refused_bytes -= refused.len;
     p->following.refused = (struct buf){ 0 };
-    if (refused.len == 0) {
+    if (refused.len == 0 || store_writable(log_store(p->log)) == -ENOSPC) {
         fetcher_request(p);
     } else if (append_fetched(p, buf_bytes(&refused), p->following.leader_high_watermark)) {
         fetcher_request(p);
@@ -290,5 +290,7 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
     } else if (handle_records(p, from)) {
         apply_leader_state(p, from);
         fetcher_choose_stream(p, from->records.view.len, log_end(p->log) - end);
+    } else if (p->following.no_room) {
+        apply_leader_state(p, from);
     }
 }

@@ -117,6 +117,19 @@ void server_user_changed(struct server *server, struct text user)
     }
 }
 
+void server_send_away(struct server *server)
+{
+    list_each (it, &server->conns) {
+        struct conn *conn = container_of(it, struct conn, link);
+        const struct list *first = list_first(&conn->requests);
+        const struct request *request =
+            first != NULL ? container_of(first, struct request, link) : NULL;
+        if (request != NULL && request->entry != NULL && (request->entry->flags & API_LED) != 0) {
+            conn_abort(conn);
+        }
+    }
+}
+
 void server_token_removed(struct server *server, struct text id)
 {
     list_each (it, &server->conns) {

@@ -105,6 +105,17 @@ struct peer_link *peers_link(const struct peers *peers, int32_t node_id, enum pe
     return link != NULL && link->state == LINK_OPEN && !link->closing ? link : NULL;
 }
 
+bool peers_lack_link(const struct peers *peers, int32_t node_id)
+{
+    const struct peer *peer = peers_find(peers, node_id);
+    for (enum peer_channel channel = PEER_META; peer != NULL && channel <= PEER_FETCH; channel++) {
+        if (peer->dials[channel].wanted && peers_link(peers, node_id, channel) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void dialer_dial_to_join(struct peers *peers, const char *host, uint16_t port, bool encrypted)
 {
     const struct peer_address address = { .node_id = -1, .host = host, .port = port };

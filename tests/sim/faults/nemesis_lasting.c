@@ -1,13 +1,19 @@
 /* Faults that do not go by: the cluster has to get over one before anything heals.
  *
- * A node that is off or cut off, or whose disk hangs or is dead, must be replaced as leader and in
- * the in-sync sets, so that each partition takes writes again. Writes must also continue while a
- * node cannot dial the other nodes. A node whose disk another program has filled must start, and
- * serve. */
+ * A node that is off, or whose disk hangs or is dead, must be replaced as leader and in the in-sync
+ * sets, so that each partition takes writes again. While a node is sick (sickness.h), no partition
+ * may go without a write for SICK_PAUSE_NS. A node whose disk another program has filled must
+ * start, and serve. */
 #include "nemesis.h"
+
+#include "sickness.h"
 
 /* Writes may succeed for a moment before a fault shows. */
 #define GRACE_NS NS_PER_S
+
+/* The drawn faults of links and drives continue meanwhile, and a producer waits for up to 2 s. */
+#define SICK_PAUSE_NS (10 * NS_PER_S)
+#define SICK_NS       (12 * NS_PER_S)
 
 static bool cluster_is_sound(struct life *life)
 {
@@ -47,15 +53,17 @@ static void restart_on_full_disk(struct life *life, struct node *node)
     run_until(life, victim_serves, life->plan.liveness_ns, "a start on a full disk");
 }
 
-static void forbid_dialling(const struct life *life, const struct machine *machine)
+static void endure_sickness(struct life *life, struct node *node)
 {
-    const struct impairment wall = { .until_ns = world->now_ns + 2 * life->plan.liveness_ns,
-                                     .firewall = chance(50) ? FIREWALL_DROPS : FIREWALL_REJECTS };
-    for (unsigned i = 0; i < life->plan.n_nodes; i++) {
-        if (&life->nodes[i].machine != machine) {
-            network_impair(machine, &life->nodes[i].machine, &wall);
+    sickness_begin(life, node, life->plan.lasting);
+    while (!world->failed && world->now_ns < life->struck_ns + SICK_NS) {
+        sickness_run(node, life->plan.lasting);
+        if (world->now_ns >= life->struck_ns + SICK_PAUSE_NS &&
+            !producer_wrote_since(life->producers[0], world->now_ns - SICK_PAUSE_NS)) {
+            world_fail("a partition takes no writes beside a sick node");
         }
     }
+    sickness_cure(life, node, life->plan.lasting);
 }
 
 static void fail_over(struct life *life, struct node *node)
@@ -65,14 +73,6 @@ static void fail_over(struct life *life, struct node *node)
     struct drive_mount *mount = &machine->drive.mounts[drive_mount_of(dir)];
     if (life->plan.lasting == LASTING_OFF) {
         node_cut_power(node);
-    } else if (life->plan.lasting == LASTING_CUT_OFF) {
-        for (unsigned i = 0; i < life->plan.n_nodes; i++) { /* clients still reach it */
-            struct machine *other = &life->nodes[i].machine;
-            network_cut(machine, other, other != machine);
-            network_cut(other, machine, other != machine);
-        }
-    } else if (life->plan.lasting == LASTING_CANNOT_DIAL) {
-        forbid_dialling(life, machine);
     } else if (life->plan.lasting == LASTING_HANG) {
         note("%s of %s hangs for good", dir, machine->name);
         mount->hangs_until_ns = world->now_ns + 2 * life->plan.liveness_ns;
@@ -81,8 +81,7 @@ static void fail_over(struct life *life, struct node *node)
         mount->dead = true;
     }
     node->away = true;
-    if (run_until(life, writes_go_on, life->plan.liveness_ns, "writes beside a lasting fault") &&
-        life->plan.lasting != LASTING_CUT_OFF && life->plan.lasting != LASTING_CANNOT_DIAL) {
+    if (run_until(life, writes_go_on, life->plan.liveness_ns, "writes beside a lasting fault")) {
         node_cut_power(node); /* for the repair */
     }
     node->away = mount->dead = false;
@@ -105,6 +104,8 @@ void nemesis_last(struct life *life)
     life->n_faults++;
     if (life->plan.lasting == LASTING_FULL) {
         restart_on_full_disk(life, life->victim);
+    } else if (life->plan.lasting >= LASTING_CUT_OFF) {
+        endure_sickness(life, life->victim);
     } else {
         fail_over(life, life->victim);
     }

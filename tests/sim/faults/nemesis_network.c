@@ -92,7 +92,7 @@ void strike_partition(struct life *life)
 }
 
 /* Impairs some paths of one node: inbound, outbound or both. */
-static void impair_node(struct life *life, const struct impairment *impairment)
+static void impair_node(struct life *life, const struct path_fault *impairment)
 {
     enum { INBOUND = 1, OUTBOUND = 2 };
     const struct machine *machine = &nemesis_node(life)->machine;
@@ -114,7 +114,7 @@ static void impair_node(struct life *life, const struct impairment *impairment)
 
 void strike_slow(struct life *life)
 {
-    struct impairment slow = { .until_ns = world->now_ns + between(200, 5000) * NS_PER_MS };
+    struct path_fault slow = { .until_ns = world->now_ns + between(200, 5000) * NS_PER_MS };
     slow.bytes_per_s = chance(50) ? 20000u << between(0, 7) : 0;
     slow.delay_ns = chance(50) ? between(1, chance(50) ? 30 : 300) * NS_PER_MS : 0;
     slow.loss = chance(40) ? (unsigned)between(1, 20) : 0;
@@ -123,7 +123,7 @@ void strike_slow(struct life *life)
 
 void strike_firewall(struct life *life)
 {
-    struct impairment wall = { .until_ns = world->now_ns + between(200, 8000) * NS_PER_MS };
+    struct path_fault wall = { .until_ns = world->now_ns + between(200, 8000) * NS_PER_MS };
     wall.firewall = chance(50) ? FIREWALL_DROPS : FIREWALL_REJECTS;
     impair_node(life, &wall);
 }

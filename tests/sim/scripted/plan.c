@@ -21,7 +21,7 @@ void scenario_plan(const struct scenario *scenario, struct life_plan *plan)
         .drive_bytes = MIB(64),
         .chunk_bytes = KIB(64),
         .chunks = 6,
-        .tail_bytes = MIB(1),
+        .tail_bytes = scenario->has_large_tail ? LIFE_LARGE_TAIL_BYTES : MIB(1),
         .fetch_bytes = MIB(1),
         .lag_ms = 10000,
         .revote_ms = 60000,

@@ -45,9 +45,9 @@ struct path *path_between(const struct side *from, const struct side *to)
     return &network->paths[from->machine->index][to->machine->index];
 }
 
-static const struct impairment *impairment_of(const struct path *path)
+static const struct path_fault *impairment_of(const struct path *path)
 {
-    static const struct impairment NONE;
+    static const struct path_fault NONE;
     return world->now_ns < path->impairment.until_ns ? &path->impairment : &NONE;
 }
 
@@ -228,7 +228,7 @@ static void arrive(struct event *event)
     struct side *from = container_of(event, struct side, arrival), *to = other_side(from);
     struct segment *segment = container_of(list_first(&from->sent), struct segment, link);
     struct path *path = path_between(from, to);
-    const struct impairment *impairment = impairment_of(path);
+    const struct path_fault *impairment = impairment_of(path);
     if (world->now_ns < path->busy_until_ns) {
         event_at(event, path->busy_until_ns);
         return;
@@ -389,7 +389,7 @@ static void break_side(struct side *side)
 }
 
 void network_impair(const struct machine *from, const struct machine *to,
-                    const struct impairment *impairment)
+                    const struct path_fault *impairment)
 {
     static const char *const FIREWALLS[] = { "allowed", "dropped", "rejected" };
     check(impairment->until_ns > world->now_ns);

@@ -17,7 +17,7 @@
  * the other direction keep working. */
 enum firewall { FIREWALL_NONE, FIREWALL_DROPS, FIREWALL_REJECTS };
 
-struct impairment {
+struct path_fault {
     uint64_t until_ns;
     uint64_t bytes_per_s; /* of all connections together; 0: no limit */
     uint64_t delay_ns;
@@ -26,7 +26,7 @@ struct impairment {
 };
 
 struct path {
-    struct impairment impairment;
+    struct path_fault impairment;
     uint64_t busy_until_ns; /* the last segment occupies a limited path until then */
     bool cut;
     unsigned garbles;          /* percent of the responses to clients that get wrong bytes */
@@ -58,7 +58,7 @@ void network_clog(const struct machine *from, const struct machine *to, uint64_t
 
 /* Replaces the impairment of a path. A firewall also resets the connections that it would block. */
 void network_impair(const struct machine *from, const struct machine *to,
-                    const struct impairment *impairment);
+                    const struct path_fault *impairment);
 
 /* One direction of one connection delivers nothing for a while, as if its sender were waiting to
  * retransmit after an outage. Healing does not shorten the wait. */

@@ -1,0 +1,44 @@
+/* Measures this node's vitals, by which the controller finds impaired nodes (meta/impairment.h). */
+#ifndef CHRONIK_BROKER_VITALS_H
+#define CHRONIK_BROKER_VITALS_H
+
+#include <chronik/io/timer.h>
+
+struct broker;
+
+/* The largest value in the current second, and in the second before it. */
+struct vitals_peak {
+    uint64_t current_ns, previous_ns;
+};
+
+struct vitals_peer {
+    int32_t id;
+    int64_t epoch;        /* the broker epoch to which the other members refer */
+    uint64_t distance_ns; /* the shortest round trip */
+    struct vitals_peak delay;
+    uint64_t asked_ns;       /* the oldest lease request that has no answer; 0: none */
+    uint64_t unconnected_ns; /* since then a link could not be dialled; 0: all are open */
+};
+
+struct vitals_meter {
+    struct timer timer;
+    uint64_t due_ns;     /* of the timer */
+    uint64_t resumed_ns; /* the end of the last pause of this process */
+    uint64_t second_ns;  /* when the current second began */
+    struct vitals_peak disk, loop;
+    uint64_t appended[2]; /* bytes of all stores, when the current and the previous second began */
+    struct vitals_peer *peers; /* the other brokers that serve */
+    size_t n_peers, peers_cap;
+};
+
+void vitals_init(struct broker *broker);
+
+/* Call when the node serves beside other nodes; a further call does nothing. */
+void vitals_start(struct broker *broker);
+void vitals_stop(struct broker *broker);
+
+/* Lease requests double as probes of the links to the voters. */
+void vitals_note_request(struct broker *broker, int32_t voter);
+void vitals_note_answer(struct broker *broker, int32_t voter, uint64_t asked_ns);
+
+#endif

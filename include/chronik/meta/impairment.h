@@ -1,0 +1,63 @@
+/* Impaired nodes: nodes that hold a lease, but cannot do their work
+ * (docs/develop/durability.md, "Impaired nodes").
+ *
+ * Every node reports its vitals to the controller. The controller compares them, and records a
+ * node's impairment in the metadata. The node is then *set aside*: it leads no partition that
+ * another replica can lead, and is in no ISR that can spare it. */
+#ifndef CHRONIK_META_IMPAIRMENT_H
+#define CHRONIK_META_IMPAIRMENT_H
+
+#include <chronik/meta/image.h>
+
+/* The values are stored in the metadata. */
+enum impairment {
+    IMPAIRMENT_NONE,
+    IMPAIRMENT_FULL_DISK,
+    IMPAIRMENT_BROKEN_LINK,
+    IMPAIRMENT_SLOW_DISK,
+    IMPAIRMENT_SLOW_PROCESSOR,
+    IMPAIRMENT_SLOW_LINK,
+    IMPAIRMENT_COUNT,
+};
+
+static inline bool impairment_is_slowness(enum impairment impairment)
+{
+    return impairment >= IMPAIRMENT_SLOW_DISK;
+}
+
+struct impairment_info {
+    const char *cause, *remedy; /* "its disk is full"; an order without a subject */
+};
+
+/* Accepts any value that the metadata has, also a value of a later release. */
+const struct impairment_info *impairment_info(enum impairment impairment);
+
+/* Returns true if the partition can do without a replica that has this impairment: the unimpaired
+ * members of its ISR can acknowledge writes, for which `need` members are required. Slowness never
+ * leaves a single copy. The controller removes a replica by this rule, and the leader keeps it out
+ * by the same rule. */
+bool impairment_is_spared(const struct image *image, const struct image_partition *partition,
+                          unsigned need, enum impairment impairment);
+
+/* ---- vitals -----------------------------------------------------------------------------------*/
+
+/* The values are sent between nodes. */
+enum vitals_room { VITALS_ROOM_AMPLE, VITALS_ROOM_SCARCE, VITALS_ROOM_NONE };
+
+struct vitals_link {
+    int32_t peer;
+    uint32_t delay_ms; /* beyond what distance explains; 0: the entry is unused */
+    bool is_broken;    /* the peer has not responded for a session */
+};
+
+/* What a node has measured in the last one to two seconds. */
+struct vitals {
+    enum vitals_room room;
+    uint32_t disk_ms;    /* the longest write that appends have waited for */
+    uint32_t loop_ms;    /* the longest delay of a timer */
+    uint32_t written_kb; /* appended to the logs */
+    /* The worst links, the worst first. Whichever node is impaired, one of them avoids that node. */
+    struct vitals_link links[2];
+};
+
+#endif

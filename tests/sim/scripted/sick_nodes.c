@@ -1,0 +1,198 @@
+/* Scripted lives in which one node of three cannot do its work. */
+#include "scripted.h"
+
+#include "../faults/sickness.h"
+
+#include <chronik/meta/impairment.h>
+
+enum { N_PARTITIONS = 3 };
+
+/* Returns the metadata as the controller has it. */
+static const struct image *sick_image(struct life *life)
+{
+    AWAIT(node_in_control(life) != NULL);
+    return meta_image(node_in_control(life)->broker->meta);
+}
+
+static const struct image_partition *sick_partition(struct life *life, int32_t index)
+{
+    return &image_topic(sick_image(life), text_of("t0"))->partitions[index];
+}
+
+static unsigned sick_count_isrs(struct life *life, const struct node *node)
+{
+    unsigned n = 0;
+    for (int32_t i = 0; i < N_PARTITIONS; i++) {
+        const struct image_partition *p = sick_partition(life, i);
+        n += image_has(p->isr, p->n_isr, node->id);
+    }
+    return n;
+}
+
+static int32_t sick_sum_epochs(struct life *life)
+{
+    int32_t sum = 0;
+    for (int32_t i = 0; i < N_PARTITIONS; i++) {
+        sum += sick_partition(life, i)->epoch;
+    }
+    return sum;
+}
+
+/* Starts the load, and returns the controller or another node, as the seed decides. */
+static struct node *sick_prepare(struct life *life, struct producer **ret_producer)
+{
+    life->plan.producers[0].timeout_ns = 2 * NS_PER_S; /* longer than the write of a slow disk */
+    *ret_producer = step_produce(life, -1);
+    step_sleep(7000);
+    AWAIT(node_in_control(life) != NULL && watch_all_in_sync(life->watch));
+    return &life->nodes[((uint64_t)node_in_control(life)->id + life->seed) % 3];
+}
+
+/* Keeps the fault up. Every partition has to take a write in each period of `pause_ms`. */
+static void sick_endure(struct node *node, enum lasting kind, const struct producer *producer,
+                        uint64_t ms, uint64_t pause_ms)
+{
+    uint64_t began_ns = world->now_ns;
+    while (world->now_ns < began_ns + ms * NS_PER_MS) {
+        sickness_run(node, kind);
+        EXPECT(world->now_ns < began_ns + pause_ms * NS_PER_MS ||
+               producer_wrote_since(producer, world->now_ns - pause_ms * NS_PER_MS));
+    }
+}
+
+static void sick_live(struct life *life, enum lasting kind, enum impairment expected)
+{
+    struct producer *producer;
+    struct node *node = sick_prepare(life, &producer);
+    sickness_begin(life, node, kind);
+    sick_endure(node, kind, producer, 15000, 5000);
+    if (kind != LASTING_BROKEN_LINK) { /* either end of the link may give way */
+        EXPECT(image_broker(sick_image(life), node->id)->impairment == (int8_t)expected);
+        EXPECT(sick_count_isrs(life, node) == 0 && node_in_control(life) != node);
+    }
+    int32_t epochs = sick_sum_epochs(life);
+    sick_endure(node, kind, producer, 10000, 2000);
+    EXPECT(sick_sum_epochs(life) == epochs);
+    sickness_cure(life, node, kind);
+    AWAIT_WITHIN(20000, watch_all_in_sync(life->watch));
+    AWAIT_WITHIN(45000, image_imbalance_count(sick_image(life)) == 0);
+    producer_finish(producer);
+}
+
+static void full_node(struct life *life)
+{
+    sick_live(life, LASTING_FILLS, IMPAIRMENT_FULL_DISK);
+}
+
+static void cut_off_node(struct life *life)
+{
+    sick_live(life, LASTING_CUT_OFF, IMPAIRMENT_NONE);
+}
+
+static void blocked_peer_port(struct life *life)
+{
+    sick_live(life, LASTING_BLOCKED_PORT, IMPAIRMENT_BROKEN_LINK);
+}
+
+static void broken_link(struct life *life)
+{
+    sick_live(life, LASTING_BROKEN_LINK, IMPAIRMENT_BROKEN_LINK);
+}
+
+static void slow_disk(struct life *life)
+{
+    sick_live(life, LASTING_SLOW_DISK, IMPAIRMENT_SLOW_DISK);
+}
+
+static void slow_processor(struct life *life)
+{
+    sick_live(life, LASTING_SLOW_PROCESSOR, IMPAIRMENT_SLOW_PROCESSOR);
+}
+
+static void slow_link(struct life *life)
+{
+    sick_live(life, LASTING_SLOW_LINK, IMPAIRMENT_SLOW_LINK);
+}
+
+static void slow_node_is_needed(struct life *life)
+{
+    struct producer *producer;
+    struct node *node = sick_prepare(life, &producer), *other = &life->nodes[node->id % 3];
+    sickness_begin(life, node, LASTING_SLOW_PROCESSOR);
+    while (sick_count_isrs(life, node) > 0) {
+        EXPECT(world->now_ns < 30 * NS_PER_S);
+        sickness_run(node, LASTING_SLOW_PROCESSOR);
+    }
+    node_kill(other);
+    other->away = true;
+    sick_endure(node, LASTING_SLOW_PROCESSOR, producer, 10000, 5000);
+    EXPECT(sick_count_isrs(life, node) == N_PARTITIONS);
+    sickness_cure(life, node, LASTING_SLOW_PROCESSOR);
+    other->away = false;
+    producer_finish(producer);
+}
+
+static void all_nodes_alike(struct life *life, enum lasting kind)
+{
+    struct producer *producer;
+    sick_prepare(life, &producer);
+    int32_t epochs = sick_sum_epochs(life);
+    for (unsigned i = 0; i < 3; i++) {
+        life->nodes[i].machine.drive.faults.write_ns +=
+            kind == LASTING_SLOW_DISK ? 100 * NS_PER_MS : 0;
+        if (kind == LASTING_FILLS) {
+            step_fill_disk(&life->nodes[i], LIFE_RESERVE_BYTES / 2);
+        }
+    }
+    step_sleep(kind == LASTING_FILLS ? 6000 : 30000);
+    EXPECT(sick_sum_epochs(life) == epochs);
+    for (unsigned i = 0; i < 3; i++) {
+        life->nodes[i].machine.drive.faults.write_ns -=
+            kind == LASTING_SLOW_DISK ? 100 * NS_PER_MS : 0;
+        life->nodes[i].machine.drive.taken = 0;
+    }
+    producer_finish(producer);
+}
+
+static void all_nodes_slow(struct life *life)
+{
+    all_nodes_alike(life, LASTING_SLOW_DISK);
+}
+
+static void all_nodes_full(struct life *life)
+{
+    all_nodes_alike(life, LASTING_FILLS);
+}
+
+static void flapping_node(struct life *life)
+{
+    struct producer *producer;
+    struct node *node = sick_prepare(life, &producer);
+    int32_t before[N_PARTITIONS];
+    for (int32_t i = 0; i < N_PARTITIONS; i++) {
+        before[i] = sick_partition(life, i)->leader_epoch;
+    }
+    for (unsigned round = 0; round < 4; round++) {
+        sickness_begin(life, node, LASTING_CUT_OFF);
+        sick_endure(node, LASTING_CUT_OFF, producer, 10000, 5000);
+        sickness_cure(life, node, LASTING_CUT_OFF);
+        step_sleep(10000);
+    }
+    producer_finish(producer);
+    AWAIT_WITHIN(130000, image_imbalance_count(sick_image(life)) == 0);
+    for (int32_t i = 0; i < N_PARTITIONS; i++) {
+        EXPECT(sick_partition(life, i)->leader_epoch <= before[i] + 4);
+    }
+}
+
+#define SICK(function)                                                                             \
+    {                                                                                              \
+#function, .n_nodes = 3, .n_partitions = N_PARTITIONS, .has_large_tail = true,             \
+                   .run = (function)                                                               \
+    }
+
+const struct scenario SICK_SCENARIOS[] = {
+    SICK(full_node),      SICK(cut_off_node),   SICK(blocked_peer_port), SICK(broken_link),
+    SICK(slow_disk),      SICK(slow_processor), SICK(slow_link),         SICK(slow_node_is_needed),
+    SICK(all_nodes_slow), SICK(all_nodes_full), SICK(flapping_node),     { 0 },
+};

@@ -1,0 +1,252 @@
+/* Which nodes the controller sets aside, and what they give up. Node 1 is the controller. */
+#include "decide_case.h"
+
+#include "meta/controller/triage.h"
+
+#include <chronik/io/timer.h>
+
+enum { TICK_MS = 300, SESSION_MS = 1500, N = 3 };
+
+static struct decide_case t;
+static struct vitals vitals[N + 1]; /* by node id */
+
+static void begin_at(int16_t level, const char *min_isr)
+{
+    struct command_set_features_feature feature = { text_of(LEVEL_FEATURE), level };
+    struct command_change_configs_change change = { text_of("min.insync.replicas"),
+                                                    text_of(min_isr) };
+    begin(&t, N, NULL);
+    apply_one(t.image, COMMAND_SET_FEATURES,
+              &(struct command_set_features){ .features = &feature, .n_features = 1 });
+    apply_topic(t.image, "t", 1, 1, (int32_t[]){ 3, 2, 1 }, 3);
+    apply_one(t.image, COMMAND_CHANGE_CONFIGS,
+              &(struct command_change_configs){
+                  .type = IMAGE_TOPIC, .name = text_of("t"), .changes = &change, .n_changes = 1 });
+    memset(vitals, 0, sizeof vitals);
+    t.c.now_ns = NS_PER_S;
+}
+
+static void run_duties(void)
+{
+    unsigned n_rounds = 0;
+    do {
+        decision_release(&t.d);
+        decision_init(&t.d, &t.arena, &(struct command_id){ .node = -1 }, 0);
+        controller_decide_duty(&t.c, &t.d);
+        if (t.d.n > 0) {
+            apply_decision(t.image, &t.d);
+        }
+        assert_true(++n_rounds < 20);
+    } while (t.d.n > 0);
+}
+
+static void pass_ms(unsigned ms)
+{
+    for (unsigned passed = 0; passed < ms; passed += TICK_MS) {
+        t.c.now_ns += TICK_MS * NS_PER_MS;
+        for (int32_t id = 1; id <= N; id++) {
+            struct node_watch *watch = &controller_find_node(&t.c, id)->watch;
+            watch->vitals = vitals[id];
+            watch->reported_ns = t.c.now_ns;
+        }
+        controller_watch(&t.c, SESSION_MS * NS_PER_MS);
+        run_duties();
+    }
+}
+
+static void begin_settled(const char *min_isr)
+{
+    begin_at(LEVEL_OF_IMPAIRMENTS, min_isr);
+    pass_ms(2 * SESSION_MS);
+}
+
+static const struct image_partition *partition(void)
+{
+    return image_partition(t.image, &(struct uuid){ { 1 } }, 0);
+}
+
+static void expect_state(int32_t leader, unsigned n_isr, enum impairment of_3)
+{
+    assert_int_equal(partition()->leader, leader);
+    assert_int_equal(partition()->n_isr, n_isr);
+    assert_int_equal(image_broker(t.image, 3)->impairment, of_3);
+}
+
+static void rejoin_3(void)
+{
+    struct meta_change_isr_request_member all[] = { { 1, -1 }, { 2, -1 }, { 3, -1 } };
+    assert_int_equal(change_isr(&t, partition()->leader, 0, 0, all, 3), KAFKA_NONE);
+}
+
+static void a_former_leader_stays_in_sync_until_it_knows_its_successor(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    controller_find_node(&t.c, 3)->applied = image_index(t.image);
+    vitals[3].room = VITALS_ROOM_NONE;
+    pass_ms(SESSION_MS + 3 * TICK_MS);
+    expect_state(2, 3, IMPAIRMENT_FULL_DISK);
+    controller_find_node(&t.c, 3)->applied = image_index(t.image);
+    pass_ms(TICK_MS);
+    expect_state(2, 2, IMPAIRMENT_FULL_DISK);
+    vitals[3].room = VITALS_ROOM_SCARCE;
+    pass_ms(TICK_MS);
+    expect_state(2, 2, IMPAIRMENT_FULL_DISK);
+    vitals[3].room = VITALS_ROOM_AMPLE;
+    pass_ms(TICK_MS);
+    expect_state(2, 2, IMPAIRMENT_NONE);
+    end(&t);
+}
+
+static void no_isr_falls_below_its_minimum(void **state)
+{
+    (void)state;
+    begin_settled("3");
+    vitals[3].room = VITALS_ROOM_NONE;
+    pass_ms(SESSION_MS + 3 * TICK_MS);
+    expect_state(2, 3, IMPAIRMENT_FULL_DISK);
+    end(&t);
+
+    begin_settled("2");
+    vitals[3].room = vitals[2].room = VITALS_ROOM_NONE;
+    pass_ms(SESSION_MS + 3 * TICK_MS);
+    expect_state(1, 3, IMPAIRMENT_FULL_DISK);
+    end(&t);
+}
+
+static void slowness_leaves_two_replicas(void **state)
+{
+    (void)state;
+    begin_settled("1");
+    vitals[2].room = VITALS_ROOM_NONE;
+    vitals[3].loop_ms = 400;
+    pass_ms(WATCH_PERSIST_MS - 2 * TICK_MS);
+    expect_state(3, 2, IMPAIRMENT_NONE);
+    pass_ms(5 * TICK_MS);
+    expect_state(1, 2, IMPAIRMENT_SLOW_PROCESSOR);
+    end(&t);
+}
+
+static void a_second_slow_node_replaces_the_first(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    vitals[3].disk_ms = 400;
+    pass_ms(WATCH_PERSIST_MS + SESSION_MS);
+    expect_state(2, 2, IMPAIRMENT_SLOW_DISK);
+    vitals[2].links[0] = (struct vitals_link){ 1, 2000, true };
+    pass_ms(TICK_MS);
+    assert_int_equal(image_broker(t.image, 2)->impairment, IMPAIRMENT_BROKEN_LINK);
+    assert_int_equal(image_broker(t.image, 3)->impairment, IMPAIRMENT_NONE);
+    end(&t);
+}
+
+static void nothing_moves_below_the_level(void **state)
+{
+    (void)state;
+    begin_at(LEVEL_OF_IMPAIRMENTS - 1, "2");
+    vitals[3] = (struct vitals){ .room = VITALS_ROOM_NONE, .loop_ms = 400 };
+    pass_ms(2 * WATCH_PERSIST_MS);
+    expect_state(3, 3, IMPAIRMENT_NONE);
+    end(&t);
+}
+
+static void each_relapse_doubles_the_probation(void **state)
+{
+    static const unsigned WAITS_S[] = { 0, 30, 60, 120 };
+    (void)state;
+    begin_settled("2");
+    for (size_t i = 0; i < countof(WAITS_S); i++) {
+        vitals[3].room = VITALS_ROOM_NONE;
+        pass_ms(SESSION_MS + 3 * TICK_MS);
+        vitals[3].room = VITALS_ROOM_AMPLE;
+        pass_ms(2 * TICK_MS);
+        rejoin_3();
+        t.c.balance_due = true;
+        if (WAITS_S[i] > 0) {
+            pass_ms(WAITS_S[i] * 1000 - 2 * TICK_MS);
+            expect_state(2, 3, IMPAIRMENT_NONE);
+        }
+        pass_ms(3 * TICK_MS);
+        expect_state(3, 3, IMPAIRMENT_NONE);
+    }
+    end(&t);
+}
+
+/* ---- every combination of delays --------------------------------------------------------------*/
+
+static const uint32_t DELAYS_MS[] = { 0, 60, 400, 2000 };
+
+/* Returns the worst delay that involves the node, or that does not involve it. */
+static uint32_t worst_ms(const struct triage_node *nodes, int32_t id, bool involves)
+{
+    uint64_t worst = 0;
+    for (const struct triage_node *node = nodes; node < nodes + N; node++) {
+        const struct vitals *v = &node->vitals;
+        if ((node->id == id) == involves) {
+            worst = max_u64(worst, max_u64(v->disk_ms, v->loop_ms));
+        }
+        if ((node->id == id || v->links[0].peer == id) == involves) {
+            worst = max_u64(worst, v->links[0].delay_ms);
+        }
+    }
+    return (uint32_t)worst;
+}
+
+static void a_culprit_is_far_slower_than_all_other_nodes(void **state)
+{
+    (void)state;
+    for (unsigned bits = 0; bits < 1U << (6 * N); bits++) {
+        struct triage_node nodes[N];
+        bool has_broken_link = false, has_candidate = false;
+        for (int32_t i = 0; i < N; i++) {
+            unsigned own = bits >> (6 * i);
+            uint32_t link_ms = DELAYS_MS[own >> 4 & 3];
+            nodes[i] = (struct triage_node){ .id = i + 1,
+                                             .vitals.disk_ms = DELAYS_MS[own & 3],
+                                             .vitals.loop_ms = DELAYS_MS[own >> 2 & 3] };
+            nodes[i].vitals.links[0] =
+                (struct vitals_link){ (i + 1) % N + 1, link_ms, link_ms >= SESSION_MS };
+            has_broken_link |= link_ms >= SESSION_MS;
+        }
+        struct triage_verdict verdict = triage_delays(nodes, N, 100);
+        for (int32_t id = 1; id <= N; id++) {
+            uint32_t own_ms = worst_ms(nodes, id, true);
+            bool is_candidate =
+                own_ms >= max_u64(100, (uint64_t)TRIAGE_FACTOR * worst_ms(nodes, id, false));
+            assert_true(is_candidate || verdict.culprit != id);
+            has_candidate |= is_candidate;
+        }
+        assert_int_equal(verdict.culprit >= 0, has_candidate);
+        assert_int_equal(verdict.culprit >= 0, verdict.impairment != IMPAIRMENT_NONE);
+        verdict = triage_delays(nodes, N, 0);
+        assert_true(verdict.culprit < 0 ||
+                    (has_broken_link && verdict.impairment == IMPAIRMENT_BROKEN_LINK));
+    }
+}
+
+static void a_busy_disk_is_not_slow(void **state)
+{
+    struct triage_node nodes[] = { { .id = 1, .vitals = { .disk_ms = 400, .written_kb = 1000 } },
+                                   { .id = 2, .vitals = { .written_kb = 499 } },
+                                   { .id = 3, .vitals.links[0] = { .peer = 1, .delay_ms = 800 } } };
+    (void)state;
+    assert_int_not_equal(triage_delays(nodes, N, 100).culprit, 1);
+    nodes[1].vitals.written_kb++;
+    assert_int_equal(triage_delays(nodes, N, 100).culprit, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_former_leader_stays_in_sync_until_it_knows_its_successor),
+        cmocka_unit_test(no_isr_falls_below_its_minimum),
+        cmocka_unit_test(slowness_leaves_two_replicas),
+        cmocka_unit_test(a_second_slow_node_replaces_the_first),
+        cmocka_unit_test(nothing_moves_below_the_level),
+        cmocka_unit_test(each_relapse_doubles_the_probation),
+        cmocka_unit_test(a_culprit_is_far_slower_than_all_other_nodes),
+        cmocka_unit_test(a_busy_disk_is_not_slow),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
