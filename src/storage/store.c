@@ -244,7 +244,6 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     checkpoint_init(store);
     room_init(store);
     loop_task_init(&store->work, store_work);
-    retention_init(store);
     wait_table_init(store);
     watermarks_init(store);
     scrub_init(store);

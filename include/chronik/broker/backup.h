@@ -37,7 +37,7 @@ struct untiered_scan {
 struct backup_writer {
     struct timer timer;
     struct backup_encoder encoder;
-    struct timer encode; /* its next step */
+    struct loop_task encode; /* its next step */
     struct bucket_request request;
     bool is_current;       /* this node has begun a backup since it became the controller: */
     uint64_t index, base;  /* of that backup's image */

@@ -22,7 +22,7 @@ struct scrape {
     struct request *describe;
     struct topic_metrics topics;
     struct group_page groups;
-    struct timer next;
+    struct loop_task next;
     bool per_partition;
     bool is_gzip;
     struct buf page, parts[GROUP_PAGE_PARTS]; /* the parts follow the page */
@@ -39,7 +39,7 @@ static void scrape_respond(struct scrape *scrape, struct buf *page, bool is_gzip
                                 .body = *page };
     *page = (struct buf){ 0 };
     list_remove(&scrape->link);
-    timer_cancel(&scrape->next);
+    loop_task_cancel(&scrape->next);
     topic_metrics_release(&scrape->topics);
     if (scrape->groups.coord != NULL) {
         group_page_release(&scrape->groups);
@@ -91,12 +91,13 @@ static bool scrape_accepts_gzip(const struct scrape *scrape)
     return codings.len > 0 && memmem(codings.data, codings.len, "gzip", 4) != NULL;
 }
 
-static void scrape_step(struct timer *timer)
+static void scrape_step(struct loop_task *task)
 {
-    struct scrape *scrape = container_of(timer, struct scrape, next);
+    struct scrape *scrape = container_of(task, struct scrape, next);
     if (!topic_metrics_write(&scrape->topics, STEP_NS) ||
         !group_page_write(&scrape->groups, STEP_NS)) {
-        timer_set_in(timer, 0);
+        loop_spend(scrape->broker->loop, loop_budget(scrape->broker->loop));
+        loop_defer(scrape->broker->loop, LOOP_NEXT, task);
         return;
     }
     topic_metrics_append(&scrape->topics, &scrape->page);
@@ -120,10 +121,10 @@ static void scrape_offsets_fetched(struct group_page *groups)
     scrape_step(&container_of(groups, struct scrape, groups)->next);
 }
 
-static void scrape_fetch_offsets(struct timer *timer)
+static void scrape_fetch_offsets(struct loop_task *task)
 {
-    struct scrape *scrape = container_of(timer, struct scrape, next);
-    timer_init(timer, scrape->broker->loop, scrape_step);
+    struct scrape *scrape = container_of(task, struct scrape, next);
+    loop_task_init(task, scrape_step);
     topic_metrics_init(&scrape->topics, &scrape->broker->replicas, scrape->per_partition);
     group_page_init(&scrape->groups, &scrape->broker->coord, scrape->per_partition,
                     scrape_offsets_fetched);
@@ -145,8 +146,8 @@ static struct scrape *scrape_new(struct broker *broker, bool per_partition, unsi
     metrics_render(&broker->metrics, &scrape->page);
     metrics_render(&broker->cluster_metrics, &scrape->page);
     list_push_back(&broker->scrapes, &scrape->link);
-    timer_init(&scrape->next, broker->loop, scrape_fetch_offsets);
-    timer_set_in(&scrape->next, 0);
+    loop_task_init(&scrape->next, scrape_fetch_offsets);
+    loop_defer(broker->loop, LOOP_NEXT, &scrape->next);
     return scrape;
 }
 

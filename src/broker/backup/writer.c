@@ -98,9 +98,9 @@ static void writer_choose_key(struct broker *broker, const struct image *image,
     backup_derive_key(secret, ret_key);
 }
 
-static void writer_encode(struct timer *timer)
+static void writer_encode(struct loop_task *task)
 {
-    struct broker *broker = container_of(timer, struct broker, backup.encode);
+    struct broker *broker = container_of(task, struct broker, backup.encode);
     struct backup_writer *w = &broker->backup;
     struct buf content;
     if (!remote_storage_may_write(&broker->replicas)) {
@@ -109,7 +109,8 @@ static void writer_encode(struct timer *timer)
         return;
     }
     if (!backup_encoder_step(&w->encoder, IMAGE_STEP_BYTES, &content)) {
-        timer_set_in(timer, 0);
+        loop_spend(broker->loop, loop_budget(broker->loop));
+        loop_defer(broker->loop, LOOP_NEXT, task);
         return;
     }
     backup_encoder_release(&w->encoder);
@@ -216,7 +217,7 @@ void backup_writer_start(struct broker *broker)
     if (writer_has_seen_seal(broker)) {
         meta_note_sealed_backup(broker->meta);
     }
-    timer_init(&broker->backup.encode, broker->loop, writer_encode);
+    loop_task_init(&broker->backup.encode, writer_encode);
     timer_init(&broker->backup.timer, broker->loop, writer_tick);
     writer_tick(&broker->backup.timer);
 }
@@ -225,7 +226,7 @@ void backup_writer_controller_changed(struct broker *broker)
 {
     struct backup_writer *w = &broker->backup;
     if (w->encoder.open != NULL) {
-        timer_cancel(&w->encode);
+        loop_task_cancel(&w->encode);
         backup_encoder_release(&w->encoder);
     }
     bucket_cancel(&w->request);

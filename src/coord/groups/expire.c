@@ -107,9 +107,9 @@ static void end_pass(struct groups *groups, bool complete)
     timer_set_in(&groups->expire, groups->check_interval_ns);
 }
 
-static void pass(struct timer *timer)
+static void pass(struct loop_task *task)
 {
-    struct groups *groups = container_of(timer, struct groups, expire);
+    struct groups *groups = container_of(task, struct groups, expire_step);
     struct coord_batch batch = { 0 };
     int64_t now_ms = coord_time_ms(groups->log);
     bool has_budget = true;
@@ -136,8 +136,13 @@ static void pass(struct timer *timer)
     if (!appended || is_done) {
         end_pass(groups, appended && !groups->awaits_txn);
     } else {
-        timer_set_in(timer, 0);
+        loop_defer(groups->log->loop, LOOP_NEXT, task);
     }
+}
+
+static void expire_is_due(struct timer *timer)
+{
+    loop_defer(timer->loop, LOOP_NEXT, &container_of(timer, struct groups, expire)->expire_step);
 }
 
 void groups_topic_deleted(void *state, const struct image_topic *topic)
@@ -150,7 +155,7 @@ void groups_topic_deleted(void *state, const struct image_topic *topic)
     groups->cursor = NULL; /* from the beginning */
     groups->kept_place = 0;
     groups->owes_pass = true;
-    timer_set_in(&groups->expire, 0);
+    loop_defer(groups->log->loop, LOOP_NEXT, &groups->expire_step);
     groups_topics_changed(groups);
 }
 
@@ -158,7 +163,8 @@ void groups_topic_deleted(void *state, const struct image_topic *topic)
 
 void expire_init(struct groups *groups)
 {
-    timer_init(&groups->expire, groups->log->loop, pass);
+    timer_init(&groups->expire, groups->log->loop, expire_is_due);
+    loop_task_init(&groups->expire_step, pass);
 }
 
 void expire_start(struct groups *groups)
@@ -175,6 +181,7 @@ void expire_start(struct groups *groups)
 void expire_release(struct groups *groups)
 {
     timer_cancel(&groups->expire);
+    loop_task_cancel(&groups->expire_step);
     groups->cursor = NULL;
     forget_deleted(groups);
     free(groups->deleted);

@@ -42,7 +42,8 @@ struct groups {
     int32_t session_min_ms, session_max_ms;
 
     /* Expiry (expire.c): passes over all groups, some of them each turn. */
-    struct timer expire;
+    struct timer expire;           /* begins a pass */
+    struct loop_task expire_step;  /* continues the pass */
     struct map_node *cursor;       /* the group to look at next; NULL: no group is left */
     bool awaits_txn;               /* this pass has skipped pending offsets */
     bool has_cut;                  /* a restore has cut an offset: the first pass comes soon */

@@ -202,7 +202,7 @@ static void kept_offset_restore(const struct groups *groups, const struct kept_o
 enum kafka_error groups_restore_offsets(struct groups *groups, struct offsets_restore *restore)
 {
     if (restore->place == 0 && groups->owes_pass) {
-        timer_set_in(&groups->expire, 0);
+        loop_defer(groups->log->loop, LOOP_NEXT, &groups->expire_step);
         return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     }
     struct coord_batch batch = { 0 };

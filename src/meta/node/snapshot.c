@@ -7,16 +7,17 @@
 static bool snapshot_encode_step(struct snapshot_encoding *e, struct buf *ret_state)
 {
     if (!image_encoder_step(e->encoder, e->meta->step_bytes, ret_state)) {
-        timer_set_in(&e->next, 0);
+        loop_spend(e->meta->loop, loop_budget(e->meta->loop));
+        loop_defer(e->meta->loop, LOOP_NEXT, &e->next);
         return false;
     }
     snapshot_encode_cancel(e);
     return true;
 }
 
-static void snapshot_encode_resume(struct timer *timer)
+static void snapshot_encode_resume(struct loop_task *task)
 {
-    struct snapshot_encoding *e = container_of(timer, struct snapshot_encoding, next);
+    struct snapshot_encoding *e = container_of(task, struct snapshot_encoding, next);
     struct buf state;
     if (meta_runs(e->meta) && snapshot_encode_step(e, &state)) {
         e->done(e->meta, &state);
@@ -30,14 +31,14 @@ bool snapshot_encode(struct snapshot_encoding *e, struct meta *meta,
     e->meta = meta;
     e->done = done;
     e->encoder = image_encoder_new(meta->image);
-    timer_init(&e->next, meta->loop, snapshot_encode_resume);
+    loop_task_init(&e->next, snapshot_encode_resume);
     return snapshot_encode_step(e, ret_state);
 }
 
 void snapshot_encode_cancel(struct snapshot_encoding *e)
 {
     if (e->encoder != NULL) {
-        timer_cancel(&e->next);
+        loop_task_cancel(&e->next);
         image_encoder_free(e->encoder);
         e->encoder = NULL;
     }

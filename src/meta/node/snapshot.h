@@ -9,7 +9,7 @@
 struct snapshot_encoding {
     struct meta *meta;
     struct image_encoder *encoder; /* NULL: idle */
-    struct timer next;
+    struct loop_task next;
     void (*done)(struct meta *meta, struct buf *state);
 };
 

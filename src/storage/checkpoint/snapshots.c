@@ -50,7 +50,7 @@ static struct snapshot *snapshot_begin(struct log *log, int64_t offset)
     struct snapshots *snapshots = &log->store->checkpoints.snapshots;
     struct snapshot *snapshot = snapshot_new(log, offset);
     list_push_back(&snapshots->all, &snapshot->link);
-    timer_set_in(&snapshots->timer, 0);
+    loop_defer(log->store->loop, LOOP_NEXT, &snapshots->step);
     return snapshot;
 }
 
@@ -113,9 +113,9 @@ static bool snapshot_is_stale(const struct snapshot *snapshot)
     return snapshot->encoder.producers == NULL || snapshot->log->deleted;
 }
 
-static void snapshots_step(struct timer *timer)
+static void snapshots_step(struct loop_task *task)
 {
-    struct store *store = container_of(timer, struct store, checkpoints.snapshots.timer);
+    struct store *store = container_of(task, struct store, checkpoints.snapshots.step);
     size_t left = PRODUCERS_A_TURN;
     list_each (link, &store->checkpoints.snapshots.all) {
         struct snapshot *snapshot = container_of(link, struct snapshot, link);
@@ -128,7 +128,8 @@ static void snapshots_step(struct timer *timer)
         } else if (snapshot_is_stale(snapshot)) {
             snapshot_free(snapshot);
         } else if (!snapshot->complete) {
-            timer_set_in(timer, 0);
+            loop_spend(store->loop, loop_budget(store->loop));
+            loop_defer(store->loop, LOOP_NEXT, task);
             return;
         }
     }
@@ -137,12 +138,12 @@ static void snapshots_step(struct timer *timer)
 void snapshots_init(struct store *store)
 {
     list_init(&store->checkpoints.snapshots.all);
-    timer_init(&store->checkpoints.snapshots.timer, store->loop, snapshots_step);
+    loop_task_init(&store->checkpoints.snapshots.step, snapshots_step);
 }
 
 void snapshots_release(struct store *store)
 {
-    timer_cancel(&store->checkpoints.snapshots.timer);
+    loop_task_cancel(&store->checkpoints.snapshots.step);
     list_each (link, &store->checkpoints.snapshots.all) {
         snapshot_free(container_of(link, struct snapshot, link));
     }

@@ -2,7 +2,7 @@
 #ifndef CHRONIK_SRC_STORAGE_CHECKPOINT_SNAPSHOTS_H
 #define CHRONIK_SRC_STORAGE_CHECKPOINT_SNAPSHOTS_H
 
-#include <chronik/io/timer.h>
+#include <chronik/io/loop.h>
 #include <chronik/storage/producers.h>
 
 struct store;
@@ -10,7 +10,7 @@ struct log;
 
 struct snapshots {
     struct list all; /* of struct snapshot, in the order in which they began */
-    struct timer timer;
+    struct loop_task step;
 };
 
 /* A log's producer state at one offset: the contents of a snapshot and a window file. */

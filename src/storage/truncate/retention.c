@@ -136,28 +136,15 @@ static void slice(struct loop_task *task)
         node = map_next(&store->logs, node);
     }
     retention->begun = true;
-    timer_set_in(&store->retention.timer, 0);
+    loop_spend(store->loop, LOGS_A_TURN);
+    loop_defer(store->loop, LOOP_NEXT, task);
 }
 
 void retention_stop(struct store *store)
 {
-    timer_cancel(&store->retention.timer);
     if (store->retention.running != NULL) {
         retain_end(store->retention.running);
     }
-}
-
-static void retention_resume(struct timer *timer)
-{
-    struct store *store = container_of(timer, struct store, retention.timer);
-    if (store->retention.running != NULL) {
-        loop_defer(store->loop, LOOP_ADVANCE, &store->retention.running->task);
-    }
-}
-
-void retention_init(struct store *store)
-{
-    timer_init(&store->retention.timer, store->loop, retention_resume);
 }
 
 int64_t retention_time_ms(const struct store *store)

@@ -2,7 +2,7 @@
 #ifndef CHRONIK_SRC_STORAGE_TRUNCATE_RETENTION_H
 #define CHRONIK_SRC_STORAGE_TRUNCATE_RETENTION_H
 
-#include <chronik/io/timer.h>
+#include <stdint.h>
 
 struct store;
 struct retention_run;
@@ -12,10 +12,7 @@ struct retention {
     int64_t set_ms;                /* the time given to store_set_time() */
     uint64_t set_at_ns;            /* the loop's clock at that call */
     int64_t saved_ms;              /* the last such time that triggered a checkpoint */
-    struct timer timer;
 };
-
-void retention_init(struct store *store);
 
 /* Returns the time last given to store_set_time(), advanced by the monotonic clock; 0: none was. */
 int64_t retention_time_ms(const struct store *store);
