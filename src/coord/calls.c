@@ -41,9 +41,10 @@ static void end_calls(struct coord_calls *calls, int32_t node,
     }
 }
 
-static bool is_late_call(const struct coord_call *call, uint64_t now_ns)
+static bool call_is_hopeless(const struct coord_call *call, uint64_t now_ns)
 {
-    return now_ns >= call->since_ns + (call->sent ? ANSWER_MS : LINK_MS) * NS_PER_MS;
+    return now_ns >= call->since_ns + (call->sent ? ANSWER_MS : LINK_MS) * NS_PER_MS ||
+           (call->has_moved != NULL && call->node != call->calls->node_id && call->has_moved(call));
 }
 
 static bool was_sent(const struct coord_call *call, uint64_t now_ns)
@@ -61,7 +62,7 @@ static bool is_any(const struct coord_call *call, uint64_t now_ns)
 static void calls_look(struct timer *timer)
 {
     struct coord_calls *calls = container_of(timer, struct coord_calls, expiry);
-    end_calls(calls, -1, is_late_call);
+    end_calls(calls, -1, call_is_hopeless);
     if (calls->calls.n > 0) {
         timer_set_in(timer, LOOK_MS * NS_PER_MS);
     }
@@ -86,6 +87,7 @@ void coord_call(struct coord_calls *calls, struct coord_call *call, int32_t node
     call->node = node;
     call->number = ++calls->last_number;
     call->sent = false;
+    call->has_moved = NULL;
     call->since_ns = loop_now_ns(calls->loop);
     call->question = (struct chain){ 0 };
     uint8_t *head = chain_reserve(&call->question, QUESTION_HEAD);
@@ -102,6 +104,14 @@ void coord_call(struct coord_calls *calls, struct coord_call *call, int32_t node
     } else {
         call_send(calls, call);
     }
+}
+
+void coord_call_leader(struct coord_calls *calls, struct coord_call *call, int32_t node,
+                       const struct wire_api *api, const void *question,
+                       bool (*has_moved)(const struct coord_call *call))
+{
+    coord_call(calls, call, node, api, question);
+    call->has_moved = has_moved;
 }
 
 void coord_call_cancel(struct coord_call *call)

@@ -1,10 +1,10 @@
 /* Calls between nodes: partition leaders call coordinators, and coordinators call partition
  * leaders and each other (src/coord/schema/question.api).
  *
- * A call gets one response or none: the link broke, there was no link, or the call timed out.
- * Retries are left to the caller, which may have to pick another node by then. A node calls itself
- * the same way, without a link. A response travels on the link of its request, and a replaced link
- * carries nothing more, so a late response never arrives.
+ * A call gets one response or none: the link broke, there was no link, the call timed out, or the
+ * metadata names another leader. Retries are left to the caller, which may have to pick another
+ * node by then. A node calls itself the same way, without a link. A response travels on the link of
+ * its request, and a replaced link carries nothing more, so a late response never arrives.
  *
  * Loop thread only. `done` is never called from inside coord_call(). */
 #ifndef CHRONIK_COORD_CALLS_H
@@ -30,6 +30,7 @@ struct coord_call {
     struct chain question; /* until it is sent */
     /* The decoded response, valid during the call; NULL: there is none. */
     void (*done)(struct coord_call *call, const void *answer);
+    bool (*has_moved)(const struct coord_call *call); /* see coord_call_leader(); or NULL */
 };
 
 /* An incoming call, perhaps from this node. The arena is for building the response. */
@@ -74,6 +75,12 @@ void coord_calls_stop(struct coord_calls *calls);
 /* Sends the request to the node; `done` follows. */
 void coord_call(struct coord_calls *calls, struct coord_call *call, int32_t node,
                 const struct wire_api *api, const void *question);
+
+/* Like coord_call(), for a partition's leader. A node that is cut off neither answers nor closes
+ * its links, so the call fails within 100 ms when `has_moved` says that the node leads no more. */
+void coord_call_leader(struct coord_calls *calls, struct coord_call *call, int32_t node,
+                       const struct wire_api *api, const void *question,
+                       bool (*has_moved)(const struct coord_call *call));
 
 /* `done` will not be called. Harmless for a finished call, or one that only has list_init(). */
 void coord_call_cancel(struct coord_call *call);

@@ -239,6 +239,14 @@ static void dead_letters_answered(struct coord_call *call, const void *answer)
     }
 }
 
+static bool dead_letters_have_moved(const struct coord_call *call)
+{
+    const struct dead_letters *letters = container_of(call, struct dead_letters, call);
+    const struct image_partition *queue = image_partition(
+        meta_image(letters->sp->manager->coord->meta), &letters->topic_id, letters->partition);
+    return queue == NULL || queue->leader != call->node;
+}
+
 static void dead_letters_built(struct job *job)
 {
     static const char COMPACTED[] = "a compacted queue keeps no letter without key and value; use "
@@ -273,7 +281,8 @@ static void dead_letters_built(struct job *job)
                                                 .partition = letters->partition,
                                                 .batch = buf_bytes(&letters->builder.out) };
     letters->call.done = dead_letters_answered;
-    coord_call(&coord->calls, &letters->call, queue->leader, &coord_dlq_append, &request);
+    coord_call_leader(&coord->calls, &letters->call, queue->leader, &coord_dlq_append, &request,
+                      dead_letters_have_moved);
 }
 
 static void dead_letters_read(struct log_read *read, int error)

@@ -150,6 +150,11 @@ static int32_t persist_route(struct persist *p)
                : -1;
 }
 
+static bool persist_has_moved(const struct coord_call *call)
+{
+    return persist_route(container_of(call, struct persist, call)) != call->node;
+}
+
 static void persist_send(struct persist *p)
 {
     struct coord *coord = p->persister->coord;
@@ -162,10 +167,12 @@ static void persist_send(struct persist *p)
                                                      .partition = in->partition,
                                                      .invalidate = in->op != SHARE_DESCRIBE };
         p->call.done = persist_notified;
-        coord_call(&coord->calls, &p->call, node, &coord_share_notify, &notice);
+        coord_call_leader(&coord->calls, &p->call, node, &coord_share_notify, &notice,
+                          persist_has_moved);
     } else if (node >= 0) {
         p->call.done = persist_answered;
-        coord_call(&coord->calls, &p->call, node, &coord_share_persist, in);
+        coord_call_leader(&coord->calls, &p->call, node, &coord_share_persist, in,
+                          persist_has_moved);
     } else if (p->is_committed) {
         persist_finish(p, KAFKA_NONE); /* the next leader reads the new state */
     } else if (persist_image(coord) != NULL && list_empty(&p->want.link)) {

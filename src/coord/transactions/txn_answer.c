@@ -29,6 +29,12 @@ static void ask_backoff_over(struct timer *timer)
     ask->done(ask, KAFKA_COORDINATOR_NOT_AVAILABLE);
 }
 
+static bool ask_has_moved(const struct coord_call *call)
+{
+    return coord_leader_of(container_of(call->calls, struct coord, calls), COORD_TRANSACTIONS,
+                           container_of(call, struct txn_ask, call)->id) != call->node;
+}
+
 void coord_ask_txn(struct coord *coord, struct txn_ask *ask)
 {
     int32_t node = coord_leader_of(coord, COORD_TRANSACTIONS, ask->id);
@@ -54,7 +60,7 @@ void coord_ask_txn(struct coord *coord, struct txn_ask *ask)
         };
     }
     ask->call.done = ask_answered;
-    coord_call(&coord->calls, &ask->call, node, &coord_txn_ask, &request);
+    coord_call_leader(&coord->calls, &ask->call, node, &coord_txn_ask, &request, ask_has_moved);
     free(request.partitions);
 }
 

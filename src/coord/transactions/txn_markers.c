@@ -5,7 +5,8 @@
  * transaction is complete, and the next one may begin.
  *
  * The decision stands whatever happens here. What fails is tried again, with the leaders of then,
- * also by the next coordinator: a second marker does no harm.
+ * also by the next coordinator: a second marker does no harm. A node without a lease sends no
+ * markers and takes no refusal seriously, since its successor may have completed the transaction.
  *
  * A partition is its topic's name and its number, as in the log: a topic that was deleted and made
  * anew within the transaction may have records of it, and gets a marker. Only a partition that is
@@ -82,7 +83,8 @@ static void markers_complete(struct txn *txn)
 static bool marker_is_there(const struct txn *txn, const struct txn_partition *p,
                             enum kafka_error error)
 {
-    if (error == KAFKA_INVALID_PRODUCER_EPOCH) {
+    bool is_outdated = error == KAFKA_INVALID_PRODUCER_EPOCH && coord_is_active(txn->all->log);
+    if (is_outdated) {
         diag_error(
             txn->all->log->diag, DIAG_COORD,
             "a partition rejected a transaction marker because it has a newer producer epoch: "
@@ -90,7 +92,7 @@ static bool marker_is_there(const struct txn *txn, const struct txn_partition *p
             "transactional_id=%.*s topic=%.*s partition=%" PRId32 " epoch=%d",
             TEXT_ARG(txn->id), TEXT_ARG(p->topic), p->index, (int)txn->facts.epoch);
     }
-    return error == KAFKA_NONE || error == KAFKA_INVALID_PRODUCER_EPOCH;
+    return error == KAFKA_NONE || is_outdated;
 }
 
 static void markers_answered(struct coord_call *call, const void *answer)
@@ -114,6 +116,18 @@ static void markers_answered(struct coord_call *call, const void *answer)
     } else {
         markers_again(txn);
     }
+}
+
+static bool markers_have_moved(const struct coord_call *call)
+{
+    const struct marker_call *m = container_of(call, struct marker_call, call);
+    const struct image_topic *topic;
+    for (size_t i = 0; i < m->n; i++) {
+        if (marker_leader(m->txn, &m->txn->partitions[m->places[i]], &topic) != call->node) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Sends the leader all of its partitions that wait for a marker. */
@@ -144,7 +158,7 @@ static void markers_call_leader(struct txn *txn, int32_t leader)
     m->txn = txn;
     m->call.done = markers_answered;
     list_push_back(&txn->marking, &m->link);
-    coord_call(log->calls, &m->call, leader, &coord_txn_end, &request);
+    coord_call_leader(log->calls, &m->call, leader, &coord_txn_end, &request, markers_have_moved);
     free(request.partitions);
 }
 
@@ -153,6 +167,10 @@ static void markers_call_leader(struct txn *txn, int32_t leader)
 void markers_send(struct txn *txn)
 {
     bool complete = true, again = false;
+    if (!coord_is_active(txn->all->log)) {
+        markers_again(txn);
+        return;
+    }
     for (size_t i = 0; i < txn->n_partitions; i++) {
         struct txn_partition *p = &txn->partitions[i];
         const struct image_topic *topic;

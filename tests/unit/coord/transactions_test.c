@@ -22,7 +22,7 @@ struct fixture {
     struct coord_calls calls;
     struct producer_ids ids;
     struct told told[TOLD_MAX];
-    unsigned n_told;
+    unsigned n_told, n_errors;
 };
 
 static const char ID[] = "id";
@@ -278,6 +278,64 @@ static void a_marker_is_sent_until_it_is_there(void **state)
     }
 }
 
+static void count_errors(struct diag *diag, enum diag_level level, enum diag_module module,
+                         const char *message)
+{
+    (void)level, (void)module, (void)message;
+    container_of(diag, struct fixture, fx.diag)->n_errors++;
+}
+
+/* The fixture's log is not active while it refuses with NOT_COORDINATOR. */
+static void a_node_without_a_lease_sends_no_marker_and_raises_no_alarm(void **state)
+{
+    struct fixture s;
+    (void)state;
+    open_fixture(&s, NULL);
+    diag_init(&s.fx.diag, DIAG_ERROR, count_errors);
+    struct txn_caller who = begin(&s);
+    add(&s, who, "on-two", 0);
+    add(&s, who, "on-three", 0);
+    told_as(ask_end(&s, who, COMMITTED));
+    s.fx.refuse = KAFKA_NOT_COORDINATOR;
+    answer(&s, 0, KAFKA_INVALID_PRODUCER_EPOCH);
+    answer(&s, 1, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    fixture_run_ms(&s.fx, 50);
+    assert_int_equal(s.n_errors, 0);
+    assert_int_equal(s.n_told, 2);
+
+    s.fx.refuse = KAFKA_NONE;
+    s.n_told = 0;
+    fixture_run_until(&s.fx, was_told_more, &s);
+    answer(&s, 0, KAFKA_INVALID_PRODUCER_EPOCH);
+    answer(&s, 1, KAFKA_NONE);
+    assert_int_equal(s.n_errors, 1);
+    assert_state(&s, TXN_COMPLETE_COMMIT);
+    close_fixture(&s);
+}
+
+static void a_marker_for_a_silent_node_follows_the_metadata(void **state)
+{
+    static const int32_t THREE[] = { 3 };
+    static const struct command_delete_topic GONE = { .topic_id = { { 2 } } };
+    struct fixture s;
+    (void)state;
+    open_fixture(&s, NULL);
+    struct txn_caller who = begin(&s);
+    add(&s, who, "on-two", 0);
+    told_as(ask_end(&s, who, COMMITTED));
+    fixture_run_ms(&s.fx, 150);
+    assert_int_equal(s.n_told, 1);
+    assert_int_equal(apply_one(s.fx.image, COMMAND_DELETE_TOPIC, &GONE).error, KAFKA_NONE);
+    assert_int_equal(apply_topic(s.fx.image, "on-two", 4, 1, THREE, 1).error, KAFKA_NONE);
+    fixture_run_ms(&s.fx, 150);
+    fixture_run_ms(&s.fx, 50); /* for the retry */
+    assert_int_equal(s.n_told, 2);
+    assert_int_equal(s.told[1].node, 3);
+    answer(&s, 1, KAFKA_NONE);
+    assert_state(&s, TXN_COMPLETE_COMMIT);
+    close_fixture(&s);
+}
+
 /* The leader of a new partition may know more of the cluster than the coordinator. */
 static void only_a_topic_that_is_deleted_needs_no_marker(void **state)
 {
@@ -529,6 +587,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(markers_follow_the_decision_and_the_next_transaction_follows_them),
         cmocka_unit_test(a_marker_is_sent_until_it_is_there),
+        cmocka_unit_test(a_node_without_a_lease_sends_no_marker_and_raises_no_alarm),
+        cmocka_unit_test(a_marker_for_a_silent_node_follows_the_metadata),
         cmocka_unit_test(only_a_topic_that_is_deleted_needs_no_marker),
         cmocka_unit_test(a_topic_that_is_made_anew_gets_its_marker),
         cmocka_unit_test(a_partition_that_is_not_there_holds_up_nobody),
