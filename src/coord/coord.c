@@ -358,7 +358,7 @@ void coord_init(struct coord *coord, struct loop *loop, struct diag *diag,
     share_persister_init(&coord->persister, coord);
     list_init(&coord->pieces);
     list_init(&coord->registry_queries);
-    timer_init(&coord->load, loop, shards_load);
+    loop_task_init(&coord->load, shards_load);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         coord->topics[kind].coord = coord;
         coord->topics[kind].machine = &coord_machines[kind];
@@ -396,7 +396,7 @@ void coord_stop(struct coord *coord)
         wake_wants(&coord->topics[kind]);
         coord_drop(&coord->topics[kind]);
     }
-    timer_cancel(&coord->load);
+    loop_task_cancel(&coord->load);
     share_persister_stop(&coord->persister);
     empty_registry_free(coord);
     registry_queries_fail(coord);

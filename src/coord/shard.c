@@ -3,9 +3,11 @@
  * Its watch on the partition is called for every change of leader and of the high watermark; the
  * look task, in the advance step, reacts. Loading reads a mebibyte at a time, and what was read
  * waits its turn: a turn of the loop applies some hundred records, however many shards load, and
- * the broker serves others meanwhile. When the log's end is reached, and committed, the shard
- * serves: members learn of no generation that could be gone with the next leader. What it writes
- * from then on is answered when the high watermark has passed it.
+ * the broker serves others meanwhile. The shard with the least left to read goes first, so shards
+ * finish one after another, and the others use only the turns in which its read is on the disk.
+ * When the log's end is reached, and committed, the shard serves: members learn of no generation
+ * that could be gone with the next leader. What it writes from then on is answered when the high
+ * watermark has passed it.
  *
  * A log that cannot be read leaves the shard without a state: clients get
  * COORDINATOR_LOAD_IN_PROGRESS, and it is tried again. */
@@ -23,8 +25,10 @@ enum {
     LOAD_BYTES = 1 << 20,
     LOAD_UNIT_BYTES = 256, /* for loop_spend(): a read from the log's tail copies small batches */
     LOAD_RECORDS = 300,    /* of a turn of the loop: about a million instructions' worth */
+    LOAD_RECORD_UNITS = 3, /* for loop_spend() */
     LOAD_JOB_BYTES = 128 << 10, /* a larger value is parsed in a job */
     RETRY_S = 5,
+    LEASE_GRACE_MS = 250,
     INFLATED_MAX = 256 << 20,
 };
 
@@ -100,15 +104,25 @@ static void arm_timeout(struct coord_shard *shard)
     if (first == NULL) {
         timer_cancel(&shard->timeout);
     } else if (!timer_is_set(&shard->timeout)) {
-        timer_set_at(&shard->timeout, first->deadline_ns);
+        uint64_t lease_ns =
+            max_u64(shard->topic->coord->replicas->lease_until_ns, loop_now_ns(shard->log.loop));
+        timer_set_at(&shard->timeout,
+                     min_u64(first->deadline_ns,
+                             min_u64(lease_ns, first->deadline_ns) + LEASE_GRACE_MS * NS_PER_MS));
     }
 }
 
+/* A node that is cut off does not learn of its successor, so its waits also end with its lease. */
 static void shard_timed_out(struct timer *timer)
 {
     struct coord_shard *shard = container_of(timer, struct coord_shard, timeout);
     uint64_t now = loop_now_ns(shard->log.loop);
     struct coord_wait *first;
+    if (!replicas_hold_lease(shard->topic->coord->replicas)) {
+        list_each (link, &shard->waits) {
+            container_of(link, struct coord_wait, link)->deadline_ns = now;
+        }
+    }
     while ((first = first_wait(shard)) != NULL && first->deadline_ns <= now) {
         shard_finish(first, KAFKA_COORDINATOR_NOT_AVAILABLE);
     }
@@ -379,10 +393,15 @@ struct shard_parse {
 static void shard_queue_piece(struct coord_shard *shard)
 {
     struct coord *coord = shard->topic->coord;
-    list_push_back(&coord->pieces, &shard->piece);
-    if (!timer_is_set(&coord->load)) {
-        timer_set_in(&coord->load, 0);
+    struct list *before = &coord->pieces;
+    list_each (link, &coord->pieces) {
+        if (container_of(link, struct coord_shard, piece)->unread_bytes > shard->unread_bytes) {
+            break;
+        }
+        before = link;
     }
+    list_insert_after(before, &shard->piece);
+    loop_defer(coord->loop, LOOP_NEXT, &coord->load);
 }
 
 static void shard_parse_run(struct job *job)
@@ -565,6 +584,7 @@ static void take_read(struct coord_shard *shard, size_t *left)
     if (ok && read->batches.len == 0) { /* Apache Kafka's compaction leaves gaps, at the end too */
         shard->next = max_i64(shard->next, read->below);
     }
+    shard->unread_bytes -= min_u64(shard->unread_bytes, read->batches.len);
     chain_release(&read->batches);
     if (!ok) {
         shard_fail(shard, error != 0        ? strerror(-error)
@@ -575,16 +595,17 @@ static void take_read(struct coord_shard *shard, size_t *left)
     }
 }
 
-void shards_load(struct timer *timer)
+void shards_load(struct loop_task *task)
 {
-    struct coord *coord = container_of(timer, struct coord, load);
+    struct coord *coord = container_of(task, struct coord, load);
     struct list *it;
     size_t left = LOAD_RECORDS;
     while (left > 0 && (it = list_pop_front(&coord->pieces)) != NULL) {
         take_read(container_of(it, struct coord_shard, piece), &left);
     }
+    loop_spend(coord->loop, (LOAD_RECORDS - left) * LOAD_RECORD_UNITS);
     if (!list_empty(&coord->pieces)) {
-        timer_set_in(timer, 0);
+        loop_defer(coord->loop, LOOP_NEXT, task);
     }
 }
 
@@ -633,6 +654,7 @@ static void shard_load(struct coord_shard *shard)
     shard->leader_epoch = shard->log.epoch = p->leader_epoch;
     shard->is_newer = false;
     shard->next = log_start_offset(p->log);
+    shard->unread_bytes = log_size(p->log);
     shard->n_loaded = 0;
     shard->load_began_ns = loop_clock_ns(shard->log.loop);
     shard->timeout_ns = ms_to_ns(config_number(&layers, SETTING_OFFSETS_COMMIT_TIMEOUT_MS));

@@ -23,7 +23,7 @@ struct coord_shard {
 
     struct loop_task look; /* queued when the partition has changed */
     struct list waits;     /* struct coord_wait, in order of their ends and deadlines */
-    struct timer timeout;  /* of the first one */
+    struct timer timeout;  /* of the first wait, or of the node's lease */
     uint64_t timeout_ns;   /* offsets.commit.timeout.ms */
     struct batch_builder builder;
 
@@ -35,6 +35,7 @@ struct coord_shard {
     int read_error;
     size_t slice, n_applied; /* progress: bytes of that slice */
     int64_t next;            /* offset to be applied next */
+    uint64_t unread_bytes;   /* of the log, with the piece: orders coord->pieces */
     uint64_t load_began_ns, n_loaded;
     bool has_failed; /* the last load that has ended */
     bool is_newer;   /* the log has records that this release cannot read */
@@ -45,7 +46,7 @@ struct coord_shard *shard_new(struct coord_topic *topic, struct partition *parti
 void shard_free(struct coord_shard *shard);
 
 /* Applies what was read for shards that load, as much as one turn of the loop may. */
-void shards_load(struct timer *timer);
+void shards_load(struct loop_task *task);
 
 /* The shard's replica has been replaced. */
 void shard_attach(struct coord_shard *shard, struct partition *partition);

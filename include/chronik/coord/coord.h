@@ -97,7 +97,7 @@ struct coord {
     size_t n_partitions; /* private: of the cluster when machines were last told; 0: unknown */
     struct list registry_queries;               /* private: those under way */
     struct list pieces;                         /* private: of logs, read for shards that load */
-    struct timer load;                          /* private: applies them */
+    struct loop_task load;                      /* private: applies them */
     uint64_t loads_total, loaded_records_total; /* for the metrics */
 };
 

@@ -74,7 +74,7 @@ struct coord_wait {
     int64_t end;          /* private: committed when the high watermark is here */
     uint64_t deadline_ns; /* private */
     /* KAFKA_NONE; or NOT_COORDINATOR: another node leads now; COORDINATOR_NOT_AVAILABLE: not
-     * committed within offsets.commit.timeout.ms, and it may yet be. */
+     * committed within offsets.commit.timeout.ms or the node's lease, and it may yet be. */
     void (*done)(struct coord_wait *wait, enum kafka_error error);
 };
 

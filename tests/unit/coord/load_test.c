@@ -4,13 +4,17 @@
 
 #include "coord/shard.h"
 
-enum { SHARDS = 6, BATCHES = 3, RECORDS = 1000, RECORD_BYTES = 100 };
+enum { SHARDS = 6, BATCHES = 12, RECORDS = 1000, RECORD_BYTES = 100 };
 
 /* What a turn of the loop has applied, of all shards. */
 static struct {
+    struct loop *loop;
     struct loop_task end;
     unsigned n, most;
     unsigned n_records, n_loaded;
+    unsigned n_at_first_load; /* of `n_records` */
+    struct loop_task next;    /* runs in each turn during the loads */
+    unsigned n_turns;
 } turn;
 
 /* ---- the metadata is that of the fixture ------------------------------------------------------*/
@@ -41,6 +45,14 @@ static void turn_ended(struct loop_task *task)
     turn.n = 0;
 }
 
+static void turn_began(struct loop_task *task)
+{
+    turn.n_turns++;
+    if (turn.n_loaded < SHARDS) {
+        loop_defer(turn.loop, LOOP_NEXT, task);
+    }
+}
+
 static void *count_new(struct coord_log *log)
 {
     return log;
@@ -63,7 +75,9 @@ static void count_apply(void *state, const struct coord_record *record)
 static void count_loaded(void *state)
 {
     (void)state;
-    turn.n_loaded++;
+    if (turn.n_loaded++ == 0) {
+        turn.n_at_first_load = turn.n_records;
+    }
 }
 
 static const struct topic_spec COUNTED = { .name = "t" };
@@ -79,8 +93,9 @@ static bool all_are_loaded(struct replica_fixture *fx)
     return turn.n_loaded == SHARDS;
 }
 
-/* Others are served between the turns, also while one large batch is applied. */
-static void a_turn_applies_no_more_when_many_load(void **state)
+/* Others are served between the turns, also while one large batch is applied. Each log takes two
+ * reads, which are served from memory. */
+static void shards_load_one_after_another_and_a_little_in_each_turn(void **state)
 {
     struct replica_fixture fx;
     struct coord coord;
@@ -99,9 +114,15 @@ static void a_turn_applies_no_more_when_many_load(void **state)
     for (unsigned i = 0; i < SHARDS; i++) {
         shards[i] = shard_new(&topic, partition_at(&fx, 1));
     }
+    turn.loop = fx.loop;
+    loop_task_init(&turn.next, turn_began);
+    loop_defer(fx.loop, LOOP_NEXT, &turn.next);
     run_until(&fx, all_are_loaded);
+    loop_task_cancel(&turn.next);
     assert_int_equal(turn.n_records, SHARDS * BATCHES * RECORDS);
     assert_in_range(turn.most, 1, RECORDS / 2);
+    assert_int_equal(turn.n_at_first_load, BATCHES * RECORDS);
+    assert_in_range(turn.n_turns, 1, turn.n_records / turn.most + 2 * SHARDS);
 
     shard_free(shards[0]);
     shards[0] = shard_new(&topic, partition_at(&fx, 1)); /* and goes before it is loaded */
@@ -217,7 +238,7 @@ static void clients_write_through_a_machine_that_accepts_records(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_turn_applies_no_more_when_many_load),
+        cmocka_unit_test(shards_load_one_after_another_and_a_little_in_each_turn),
         cmocka_unit_test(clients_write_through_a_machine_that_accepts_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
