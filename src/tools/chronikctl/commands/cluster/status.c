@@ -19,6 +19,7 @@ enum {
     WAIT_MS = 300,
     STATUS_NOTICE_MS = 1000, /* until --wait prints what it waits for */
     STATUS_REPEAT_MS = 10000,
+    STATUS_STALE_MS = 2000,    /* the age at which the nodes' reports are requested again */
     STATUS_ELECTION_MS = 3000, /* time for a starting node to find a majority */
     DISK_FULL = 95,            /* % */
     SILENT_MS = 10000,         /* after which a voter counts as missing */
@@ -638,8 +639,12 @@ static void status_run_checks(struct status *s)
     status_check_moves(s);
     status_check_balance(s);
     status_check_disks(s);
+    uint64_t stale_ns = loop_clock_ns(s->ctl->admin.loop) + STATUS_STALE_MS * NS_PER_MS;
     if (!status_coordinator_stalls(s)) {
         status_check_lag(s);
+    }
+    if (loop_clock_ns(s->ctl->admin.loop) > stale_ns) { /* a coordinator may still be loading */
+        status_refresh_reports(s);
     }
     status_check_transactions(s);
     status_check_level(s);

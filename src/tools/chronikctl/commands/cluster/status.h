@@ -48,6 +48,9 @@ void status_name_led(struct status *s, int32_t node);
  * have no DescribeHealth: then its checks are left out. */
 void status_check_reports(struct status *s);
 
+/* Replaces the reports of the nodes that answer again. */
+void status_refresh_reports(struct status *s);
+
 /* Adds the rows of the collected reports. */
 void status_check_warnings(struct status *s);
 

@@ -190,6 +190,21 @@ static struct client_call *status_request_report(struct ctl *ctl, const struct c
     return call;
 }
 
+void status_refresh_reports(struct status *s)
+{
+    struct client_call **calls =
+        arena_zalloc_array(&s->ctl->admin.arena, s->view.n_nodes, sizeof *calls);
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        calls[i] = status_request_report(s->ctl, &s->view, &s->view.nodes[i]);
+    }
+    admin_wait(&s->ctl->admin);
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        if (calls[i] != NULL && status_report_failure(s->ctl, calls[i]) == NULL) {
+            s->reports[i] = *(const struct describe_health_response *)calls[i]->response;
+        }
+    }
+}
+
 void status_check_reports(struct status *s)
 {
     struct client_call **calls =
