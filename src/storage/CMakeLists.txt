@@ -80,6 +80,7 @@ chronik_layer(storage
     segment/sync_batch.c
     segment/writer.c
     transactions/log_txns.c
+    transactions/records_end.c
     transactions/txn_index.c
     transactions/txn_prepend.c
     transactions/txn_search.c

@@ -177,6 +177,7 @@ static void add_batch(struct log *log, const struct log_append *append, struct r
     log_apply_txn(log, b);
     enum batch_age age = last < append->history_end ? BATCH_HISTORY : BATCH_FRESH;
     log_apply_batch(log, b, append->is_foreign ? BATCH_FOREIGN : age, now_ms);
+    records_end_note(log, b);
     log->end = last + 1;
 }
 

@@ -138,6 +138,7 @@ struct log {
     enum write_state write_state;
     uint32_t n_truncations;  /* lets a read detect a truncation that happened meanwhile */
     uint64_t since_snapshot; /* bytes appended since the last snapshot */
+    int64_t records_end;     /* see log_records_end(); -1: unknown */
     int64_t purged;          /* see log_purged_offset() */
     int64_t purge_limit;     /* see log_set_purge_limit() */
     uint64_t clean_round;    /* the last cleaner round that took this log */
@@ -152,6 +153,7 @@ struct log {
     bool deleted;           /* not in the map any more */
     bool frozen;            /* see log_freeze() */
     bool uncleanable;       /* the last compaction made no progress, and that was reported */
+    bool seeks_records_end; /* a search for `records_end` is running */
     bool repairing;         /* compaction waits */
     bool vanished;          /* its directory was missing at the start, and `end` is exact */
     bool is_leaving;        /* its topic is deleted, and its files are about to be kept */
@@ -223,7 +225,8 @@ struct store {
     struct scrub scrub;
     struct cleaner *cleaner; /* NULL: never used */
     struct closing closing;
-    unsigned reads;           /* reads and searches in progress */
+    unsigned reads; /* reads and searches in progress */
+    unsigned n_records_end_searches;
     struct list queued_reads; /* of struct read_op: segment reads that wait for the governor */
     struct loop_task work;    /* store_work() */
     unsigned jobs;            /* see store_job_start() */

@@ -26,6 +26,7 @@ struct log *log_new(struct store *store, const struct uuid *topic_id, struct tex
     log->config = *config;
     log->snapshot = log->snapshot_before = -1;
     log->purge_limit = INT64_MAX;
+    log->records_end = -1;
     log->refs = 1;
     list_init(&log->write_link);
     list_init(&log->watermark_link);

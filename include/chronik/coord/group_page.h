@@ -28,8 +28,9 @@ enum { GROUP_PAGE_PARTS = 7 }; /* one for each family of series by group, then t
 struct group_page {
     struct coord *coord;
     void (*ready)(struct group_page *page);
-    bool each;         /* every offset has series of its own */
-    struct map topics; /* struct lag_topic, by id: where partitions end */
+    bool each;          /* every offset has series of its own */
+    struct map topics;  /* struct lag_topic, by id: where partitions end */
+    struct arena arena; /* of those topics */
     struct lag_call *calls;
     unsigned n_calls, n_open;
     struct timer timeout;

@@ -1,6 +1,7 @@
-/* Consumer lag in time: the age of the first record that a group has yet to read.
+/* Consumer lag in time: the age of the first record that a consumer would receive from the
+ * committed offset. Markers and aborted records at a partition's end do not count.
  *
- * No record is read for this. Each scrape samples the end offsets of partitions, and a record's age
+ * Each scrape samples where the records of partitions end (log_records_end()), and a record's age
  * is interpolated between the two samples around its offset. Older samples are thinned out, so that
  * a few of them reach far back. */
 #ifndef CHRONIK_COORD_LAG_TIMES_H

@@ -189,6 +189,11 @@ int64_t log_last_stable_offset(struct log *log, int64_t high_watermark);
  * may be below the log's start. */
 int64_t log_first_open_txn(struct log *log);
 
+/* Returns an offset from which on the log has nothing for consumers, but only markers, aborted
+ * records and empty batches. While the offset is unknown, as after a start, the function returns
+ * the log's end, and reads the last batches in the background. */
+int64_t log_records_end(struct log *log);
+
 /* An aborted transaction. */
 struct aborted_txn {
     int64_t producer_id;

@@ -12,12 +12,19 @@
 
 enum { EACH_MAX = 1000, LAG_TIMEOUT_MS = 1000 };
 
+/* Arrays with an element for each partition of a topic; -1: not known. */
+struct lag_offsets {
+    int64_t *ends;         /* high watermarks */
+    int64_t *starts;       /* log start offsets */
+    int64_t *records_ends; /* see log_records_end() */
+};
+
 /* A topic that groups have committed offsets of. */
 struct lag_topic {
     struct map_node node;
     struct uuid id;
     int32_t n;
-    int64_t ends[]; /* of its partitions; -1: not known */
+    struct lag_offsets offsets;
 };
 
 /* A call to another node. */
@@ -54,17 +61,24 @@ static bool group_page_scan(struct group_page *page,
 
 /* ---- where partitions end ---------------------------------------------------------------------*/
 
-/* Fills in the end offsets of the partitions that this node leads. */
-static void lag_fill_ends(const struct coord *coord, const struct uuid *topic_id, int32_t n,
-                          int64_t *ends)
+/* Returns the offsets of the partitions that this node leads. */
+static struct lag_offsets lag_own_offsets(const struct coord *coord, const struct uuid *topic_id,
+                                          int32_t n, bool is_for_mirror, struct arena *arena)
 {
     const struct topic_replicas *topic = replicas_topic_by_id(coord->replicas, topic_id);
+    int64_t *all = arena_alloc_array(arena, 3 * (size_t)n + 1, sizeof *all);
+    const struct lag_offsets offsets = { all, all + n, all + 2 * (size_t)n };
+    memset(all, -1, 3 * (size_t)n * sizeof *all);
     for (int32_t i = 0; topic != NULL && i < n; i++) {
         const struct partition *p = topic_partition(topic, i);
         if (p != NULL && p->role == PARTITION_LEADER) {
-            ends[i] = p->high_watermark;
+            offsets.ends[i] = p->high_watermark;
+            offsets.starts[i] = log_start_offset(p->log);
+            offsets.records_ends[i] =
+                is_for_mirror ? -1 : min_i64(log_records_end(p->log), p->high_watermark);
         }
     }
+    return offsets;
 }
 
 /* The caller's metadata may not show yet that a partition has stopped, and takes writes. */
@@ -91,13 +105,16 @@ void group_page_answer(struct coord *coord, struct coord_asked *asked)
     for (int32_t t = 0; t < in->n_topics; t++) {
         const struct topic_replicas *topic = replicas_topic_by_id(coord->replicas, &in->topics[t]);
         int32_t n = topic != NULL ? topic->n_partitions : 0;
-        answer.topics[t].n_ends = n;
-        answer.topics[t].ends =
-            arena_zalloc_array(&asked->arena, (size_t)n + 1, sizeof *answer.topics[t].ends);
-        memset(answer.topics[t].ends, -1, (size_t)n * sizeof *answer.topics[t].ends);
-        lag_fill_ends(coord, &in->topics[t], n, answer.topics[t].ends);
+        struct lag_offsets offsets =
+            lag_own_offsets(coord, &in->topics[t], n, in->mirrored, &asked->arena);
+        struct partition_ends_response_topic *out = &answer.topics[t];
+        out->ends = offsets.ends;
+        out->starts = offsets.starts;
+        out->records_ends = offsets.records_ends;
+        out->n_ends = n;
+        out->n_starts = out->n_records_ends = in->mirrored ? 0 : n;
         if (in->mirrored && topic != NULL) {
-            group_page_cap_mirrored(topic, answer.topics[t].ends);
+            group_page_cap_mirrored(topic, out->ends);
         }
     }
     coord_answer(asked, &answer);
@@ -120,12 +137,10 @@ static void lag_want_topic(struct group_page *page, const struct image_topic *to
     if (lag_topic_of(page, &topic->id) != NULL) {
         return;
     }
-    size_t bytes = (size_t)topic->n_partitions * sizeof(int64_t);
-    struct lag_topic *wanted = mem_zalloc(sizeof *wanted + bytes);
+    struct lag_topic *wanted = arena_zalloc(&page->arena, sizeof *wanted);
     wanted->id = topic->id;
     wanted->n = topic->n_partitions;
-    memset(wanted->ends, -1, bytes);
-    lag_fill_ends(page->coord, &wanted->id, wanted->n, wanted->ends);
+    wanted->offsets = lag_own_offsets(page->coord, &wanted->id, wanted->n, false, &page->arena);
     map_insert(&page->topics, &wanted->node,
                hash_bytes(0, wanted->id.bytes, sizeof wanted->id.bytes));
 }
@@ -152,8 +167,13 @@ static void lag_answered(struct coord_call *call, const void *answer)
     map_each (node, &page->topics) {
         struct lag_topic *topic = container_of(node, struct lag_topic, node);
         for (int32_t i = 0; out != NULL && t < out->n_topics && i < topic->n; i++) {
-            if (i < out->topics[t].n_ends) {
-                topic->ends[i] = max_i64(topic->ends[i], out->topics[t].ends[i]);
+            const struct partition_ends_response_topic *told = &out->topics[t];
+            if (i < told->n_ends && told->ends[i] > topic->offsets.ends[i]) {
+                /* Older releases tell only the ends. */
+                topic->offsets.ends[i] = told->ends[i];
+                topic->offsets.starts[i] = i < told->n_starts ? told->starts[i] : 0;
+                topic->offsets.records_ends[i] =
+                    i < told->n_records_ends ? told->records_ends[i] : told->ends[i];
             }
         }
         t++;
@@ -213,7 +233,8 @@ static void lag_note_ends(struct group_page *page)
     struct coord *coord = page->coord;
     map_each (node, &page->topics) {
         const struct lag_topic *topic = container_of(node, struct lag_topic, node);
-        lag_times_note(&coord->lag_times, &topic->id, topic->ends, topic->n, page->now_ms);
+        lag_times_note(&coord->lag_times, &topic->id, topic->offsets.records_ends, topic->n,
+                       page->now_ms);
     }
     lag_times_end_round(&coord->lag_times);
 }
@@ -280,7 +301,8 @@ static void group_page_add_topic(struct group_page *page, const struct offset_to
         if (offset_is_stale(now, c) || c->partition >= now->n_partitions) {
             continue;
         }
-        int64_t end = known != NULL && c->partition < known->n ? known->ends[c->partition] : -1;
+        int64_t end =
+            known != NULL && c->partition < known->n ? known->offsets.ends[c->partition] : -1;
         uint64_t offset = (uint64_t)max_i64(c->offset, 0);
         uint64_t lag = (uint64_t)max_i64(end - max_i64(c->offset, INT64_MIN / 2), 0);
         if (page->each) {
@@ -289,9 +311,10 @@ static void group_page_add_topic(struct group_page *page, const struct offset_to
         if (page->each && end >= 0) {
             group_page_line(page, LAG, c->partition, lag);
         }
-        if (lag > 0) {
+        if (end >= 0 && lag > 0) {
+            int64_t next = max_i64(c->offset, known->offsets.starts[c->partition]);
             age_ms = max_i64(age_ms, lag_times_age(&page->coord->lag_times, &now->id, c->partition,
-                                                   c->offset, page->now_ms));
+                                                   next, page->now_ms));
         }
         offsets += offset;
         lags += lag;
@@ -477,10 +500,8 @@ void group_page_release(struct group_page *page)
     for (unsigned i = 0; i < page->n_calls; i++) {
         coord_call_cancel(&page->calls[i].call);
     }
-    map_each (node, &page->topics) {
-        free(container_of(node, struct lag_topic, node));
-    }
     map_release(&page->topics);
+    arena_release(&page->arena);
     for (unsigned i = 0; i < GROUP_PAGE_PARTS; i++) {
         buf_release(&page->parts[i]);
     }

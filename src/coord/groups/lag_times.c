@@ -56,10 +56,14 @@ static void past_thin_out(struct past_partition *p)
 
 static void past_note(struct past_partition *p, int64_t end, int64_t now_ms)
 {
+    /* The end goes back after an abort or an unclean election. The records below it were there at
+     * the first sample with a higher end. */
+    while (p->n > 1 && p->samples[p->n - 2].end >= end) {
+        p->n--;
+    }
     struct sample *last = p->n > 0 ? &p->samples[p->n - 1] : NULL;
-    if (last != NULL && last->end > end) { /* an unclean election, or a leader that is behind */
-        p->n = 0;
-    } else if (last != NULL && last->end == end) {
+    if (last != NULL && last->end >= end) {
+        last->end = end;
         last->last_ms = now_ms;
         return;
     }

@@ -98,6 +98,7 @@ void log_apply_txn(struct log *log, const struct batch *b)
 void log_reopen_txns(struct log *log)
 {
     log->aborted_from = min_i64(log->aborted_from, log->end);
+    log->records_end = -1;
     if (log->producers == NULL || (log_txns(log) == NULL && !has_open(log->producers))) {
         return;
     }

@@ -74,6 +74,9 @@ void log_set_producers(struct log *log, struct producers *producers);
 /* Applies a batch to the log's transactions; call before log_apply_batch(). */
 void log_apply_txn(struct log *log, const struct batch *b);
 
+/* Updates log_records_end() for an appended batch (records_end.c). */
+void records_end_note(struct log *log, const struct batch *b);
+
 /* Call after the log was truncated or emptied; takes the open transactions from its producers. */
 void log_reopen_txns(struct log *log);
 

@@ -1,12 +1,17 @@
-/* Measures time lag: the age of the first record that a group has not read. Brokers do not report
- * it, so the smallest possible fetch reads that record's batch, whose first timestamp is used. */
+/* Measures time lag: the age of the first record that a consumer would receive from the committed
+ * offset, or zero if there is none. Brokers do not report it, so the smallest possible fetch reads
+ * one batch, and further fetches skip markers, aborted records and empty batches. Records of open
+ * transactions count. */
 #include "groups.h"
 
+#include <chronik/wire/compress.h>
 #include <chronik/wire/records.h>
 
 enum {
-    LAG_IN_FLIGHT = 32, /* requests */
-    LAG_TOPIC_IDS = 13  /* the version of Fetch that has no names any more */
+    LAG_IN_FLIGHT = 32,   /* requests */
+    LAG_FETCHES_MAX = 64, /* for one partition */
+    LAG_INFLATED_MAX = 64 << 20,
+    LAG_TOPIC_IDS = 13 /* the version of Fetch that has no names any more */
 };
 
 struct lag_probe {
@@ -14,14 +19,15 @@ struct lag_probe {
     struct fetch_request request;
     struct fetch_request_topic topic;
     struct fetch_request_partition partition;
-    struct group_commit *commit;
+    int32_t leader;
+    struct group_commit *commit; /* NULL: the probe has ended */
 };
 
-static void lag_fetch(struct admin *admin, struct lag_probe *b, const struct topic *topic,
-                      struct group_commit *commit, struct arena *arena)
+static void lag_prepare(struct lag_probe *b, const struct topic *topic, struct group_commit *commit)
 {
     const int32_t p = commit->partition;
     b->commit = commit;
+    b->leader = topic->metadata->partitions[p].leader_id;
     b->partition = (struct fetch_request_partition){
         .partition_index = p,
         .current_leader_epoch = -1,
@@ -38,34 +44,92 @@ static void lag_fetch(struct admin *admin, struct lag_probe *b, const struct top
     b->request.max_bytes = 1;
     b->request.topics = &b->topic;
     b->request.n_topics = 1;
+    b->request.isolation_level = 1; /* read_committed: the response names aborted transactions */
+}
+
+static void lag_fetch(struct admin *admin, struct lag_probe *b, struct arena *arena)
+{
     b->call = (struct client_call){ .api = &wire_fetch,
                                     .request = &b->request,
                                     .max_version = LAG_TOPIC_IDS - 1,
-                                    .node = topic->metadata->partitions[p].leader_id,
+                                    .node = b->leader,
                                     .arena = arena };
     client_begin(admin->client, &b->call);
 }
 
-/* A failure is not reported: the offset lag is known anyway. */
-static void lag_read(const struct lag_probe *b, int64_t now_ms)
+/* Finds the batch's first record at or above `offset` that consumers receive. */
+static bool lag_find_record(const struct fetch_response_partition *in, const struct batch *batch,
+                            int64_t offset, int64_t *ret_timestamp)
 {
-    const struct fetch_response *response = b->call.error == 0 ? b->call.response : NULL;
-    struct batch batch;
-    if (response != NULL && response->n_topics == 1 && response->topics->n_partitions == 1 &&
-        batch_parse(response->topics->partitions->records.view, &batch) == KAFKA_NONE &&
-        batch.base_timestamp >= 0) {
-        b->commit->behind_ms = max_i64(0, now_ms - batch.base_timestamp);
+    bool is_hidden = (batch->attributes & BATCH_CONTROL) != 0, is_found = false;
+    for (int32_t i = 0; i < in->n_aborted_transactions; i++) {
+        is_hidden |= (batch->attributes & BATCH_TRANSACTIONAL) != 0 &&
+                     in->aborted_transactions[i].producer_id == batch->producer_id &&
+                     in->aborted_transactions[i].first_offset <= batch->base_offset;
     }
+    struct codec_scratch scratch = { 0 };
+    struct record_iter it;
+    struct record record = { .timestamp = batch->max_timestamp };
+    if (!is_hidden) { /* a batch that cannot be read counts with its newest timestamp */
+        is_found = record_iter_init(&it, batch, LAG_INFLATED_MAX, &scratch) != 0;
+    }
+    while (!is_hidden && !is_found && record_iter_next(&it, &record)) {
+        is_found = record.offset >= offset;
+    }
+    codec_scratch_release(&scratch);
+    if (is_found) {
+        *ret_timestamp = record.timestamp;
+    }
+    return is_found;
 }
 
-static void lag_finish(struct admin *admin, const struct lag_probe *asked, size_t n,
-                       struct arena *arena)
+/* Returns true if the probe needs another fetch. A failure is not reported: the offset lag is known
+ * anyway. */
+static bool lag_read(struct lag_probe *b, int64_t now_ms)
 {
-    client_wait(admin->client);
-    for (size_t i = 0; i < n; i++) {
-        lag_read(&asked[i], loop_wall_ms(admin->loop));
+    const struct fetch_response *response = b->call.error == 0 ? b->call.response : NULL;
+    if (response == NULL || response->n_topics != 1 || response->topics->n_partitions != 1 ||
+        response->topics->partitions->error != KAFKA_NONE) {
+        return false;
     }
-    arena_reset(arena);
+    const struct fetch_response_partition *in = response->topics->partitions;
+    int64_t *offset = &b->partition.fetch_offset, timestamp;
+    struct batch batch;
+    if (batch_parse(in->records.view, &batch) == KAFKA_NONE) {
+        if (lag_find_record(in, &batch, *offset, &timestamp)) {
+            b->commit->behind_ms = timestamp >= 0 ? max_i64(0, now_ms - timestamp) : -1;
+            return false;
+        }
+        *offset = batch_last_offset(&batch) + 1;
+    } else if (*offset >= in->last_stable_offset && b->request.isolation_level == 1) {
+        b->request.isolation_level = 0;
+    } else if (*offset < in->high_watermark) {
+        return false;
+    }
+    if (*offset >= in->high_watermark) {
+        b->commit->behind_ms = 0;
+    }
+    return *offset < in->high_watermark;
+}
+
+static void lag_run(struct admin *admin, struct lag_probe *probes, size_t n, struct arena *arena)
+{
+    size_t n_open = n;
+    for (unsigned round = 0; round < LAG_FETCHES_MAX && n_open > 0; round++) {
+        for (size_t i = 0; i < n; i++) {
+            if (probes[i].commit != NULL) {
+                lag_fetch(admin, &probes[i], arena);
+            }
+        }
+        client_wait(admin->client);
+        for (size_t i = 0; i < n; i++) {
+            if (probes[i].commit != NULL && !lag_read(&probes[i], loop_wall_ms(admin->loop))) {
+                probes[i].commit = NULL;
+                n_open--;
+            }
+        }
+        arena_reset(arena);
+    }
 }
 
 void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
@@ -83,13 +147,13 @@ void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
             if (lag <= max_i64(0, lag_above) || groups_end(topics, commit) < 0) {
                 continue;
             }
-            lag_fetch(admin, &asked[n++], topics_find(topics, commit->topic), commit, &arena);
+            lag_prepare(&asked[n++], topics_find(topics, commit->topic), commit);
             if (n == LAG_IN_FLIGHT) {
-                lag_finish(admin, asked, n, &arena);
+                lag_run(admin, asked, n, &arena);
                 n = 0;
             }
         }
     }
-    lag_finish(admin, asked, n, &arena);
+    lag_run(admin, asked, n, &arena);
     arena_release(&arena);
 }

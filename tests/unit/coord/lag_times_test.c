@@ -30,8 +30,11 @@ static void a_record_came_between_two_moments(void **state)
     assert_int_equal(age(&times, 100, 21000), 10000);
     assert_int_equal(age(&times, 150, 21000), 5000);
     assert_int_equal(age(&times, 50, 21000), 20000);
-    note(&times, 20, 31000); /* another leader, without some of them */
-    assert_int_equal(age(&times, 10, 32000), 1000);
+    note(&times, 20, 31000); /* the later records were aborted, or lost with their leader */
+    assert_int_equal(age(&times, 10, 32000), 31000);
+    assert_int_equal(age(&times, 20, 32000), 0);
+    note(&times, 300, 41000);
+    assert_int_equal(age(&times, 20, 41000), 10000);
     lag_times_release(&times);
 }
 
