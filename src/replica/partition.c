@@ -257,6 +257,7 @@ void partition_configure_log(struct partition *p)
     config.compact &=
         copy == NULL && remote_allows_compaction(p->remote) && !mirrored_may_be_cut(p);
     config.compact &= p->topic->kind != TOPIC_KIND_RESTORING;
+    config.is_replayed = config.compact && topic_name_is_internal(text_of(p->topic->name));
     config.delete_old &= !mirrored_is_read_only(p);
     log_configure(p->log, &config);
 }

@@ -150,13 +150,28 @@ static struct segment *append_begin_segment(struct log *log, const struct batch 
     return segment;
 }
 
+/* A replayed log rolls when its last segment outweighs all others, which makes compaction due. If
+ * the log cannot be compacted, its segments double in size, so their number stays small. */
+static bool append_rolls_early(const struct log *log, const struct segment *last)
+{
+    enum { SEGMENT_BYTES_MIN = 1 << 20 };
+    if (!log->config.is_replayed || last->bytes < SEGMENT_BYTES_MIN) {
+        return false;
+    }
+    uint64_t others = 0;
+    for (uint32_t i = 0; i + 1 < log->n_segments && others < last->bytes; i++) {
+        others += log->segments[i]->bytes;
+    }
+    return others < last->bytes;
+}
+
 static void add_batch(struct log *log, const struct log_append *append, struct run *run,
                       const struct batch *b, int64_t now_ms)
 {
     int64_t last = batch_last_offset(b);
     struct segment *segment = log_last_segment(log);
     /* The last segment is closed only if recovery found later ones missing. */
-    bool roll = segment == NULL || segment->closed ||
+    bool roll = segment == NULL || segment->closed || append_rolls_early(log, segment) ||
                 segment_must_roll(segment, &log->config, b, last, now_ms);
 
     if (roll || run->bytes.len + b->raw.len > journal_payload_max(log->store->journal)) {
@@ -262,6 +277,7 @@ int log_append(struct log *log, struct log_append *append)
     }
     append_flush(log, append, &run);
     append->last_offset = log->end - 1;
+    store->checkpoints.replayed_bytes += log->config.is_replayed ? append->batches.len : 0;
     store->stats.appends++;
     store->stats.append_bytes += append->batches.len;
     log_changed(log);

@@ -35,7 +35,7 @@ chronik_run(bench/compaction
             ${CMAKE_CURRENT_SOURCE_DIR}/compaction.py --megabytes 70 --repeats 1 --ms 1000
             --binary $<TARGET_FILE:chronikd> --load $<TARGET_FILE:crash_load>
             --loadgen $<TARGET_FILE:loadgen>)
-foreach(what share survive)
+foreach(what share survive aged)
   chronik_run(bench/groups_${what} ${CMAKE_CURRENT_SOURCE_DIR}/groups.py ${what} --quick
               --binary $<TARGET_FILE:chronikd> --program $<TARGET_FILE:groups>)
 endforeach()

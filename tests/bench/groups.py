@@ -3,12 +3,15 @@
 
     tests/bench/groups.py share [--kafka] [--repeats 3]
     tests/bench/groups.py survive [--rounds 6]
+    tests/bench/groups.py aged [--commits 15000000] [--groups 1]
 
 share: 100 members, 100 partitions, one group: the time to a stable assignment when all join at
 once, when one leaves, when one vanishes (its session of 6 s has to run out); then commits in a
 closed loop. chronikd alone and as three nodes, with --kafka beside one node of Apache Kafka 4.4.
 survive: 50 groups of two members on three nodes; each node is killed in turn. Prints the longest
 time without an acknowledged commit, over the groups whose coordinator moved.
+aged: the groups commit 100 partitions each, as fast as three nodes allow. Prints how long the
+groups get no answer after the kill of a coordinator, and after a restart of all nodes.
 
 Classic members send a heartbeat every 500 ms, by which they learn of changes. With --consumer they
 speak the consumer protocol, and the broker tells them how often."""
@@ -25,6 +28,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests", "support"))
 
+import groups  # noqa: E402
 import wire  # noqa: E402
 import runner  # noqa: E402
 from broker import Chronikd, Failed, Kafka, Skipped  # noqa: E402
@@ -160,18 +164,70 @@ def measure_survive(options):
                                   max(others)))
 
 
+def commit_all(coordinators, n_commits):
+    """Returns the offset that each group has committed last."""
+    partitions, depth = 100, 100
+    rounds = max(1, n_commits // (partitions * depth * len(coordinators)))
+    for offset in range(1, rounds + 1):
+        for coordinator in coordinators:
+            error = coordinator.ask(groups.commit_often, TOPIC, partitions, offset, depth)
+            if error != groups.NONE:
+                raise Failed("commit: error %d" % error)
+    return rounds
+
+
+def loaded_records(cluster):
+    return sum(cluster[node].metrics()["chronikd_coordinator_loaded_records_total"]
+               for node in cluster.running())
+
+
+def ms_until_answered(coordinators, offset):
+    began = time.monotonic()
+    for coordinator in coordinators:
+        found = coordinator.ask(groups.committed, TOPIC, 0, seconds=300)
+        if found != (groups.NONE, offset):
+            raise Failed("%s committed %d, and found %s" % (coordinator.group, offset, found))
+    return (time.monotonic() - began) * 1000
+
+
+def measure_aged(options):
+    with runner.subdirectory(options.dir) as work:
+        cluster = Cluster(work, options.binary)
+        coordinators = [groups.Coordinator(cluster, "group-%d" % i) for i in range(options.groups)]
+        try:
+            cluster.start()
+            cluster.make_topic(TOPIC, 100)
+            began = time.monotonic()
+            offset = commit_all(coordinators, options.commits)
+            commits_s = options.commits / (time.monotonic() - began)
+            cluster[coordinators[0].node].kill()
+            failover_ms = ms_until_answered(coordinators, offset)
+            failover_records = loaded_records(cluster)
+            cluster.kill_all()
+            cluster.start()
+            restart_ms = ms_until_answered(coordinators, offset)
+            print("groups=%d commits=%d commits_s=%.0f failover_ms=%.0f failover_records=%d "
+                  "restart_ms=%.0f restart_records=%d" % (
+                      options.groups, options.commits, commits_s, failover_ms, failover_records,
+                      restart_ms, loaded_records(cluster)))
+        finally:
+            cluster.kill_all()
+
+
 def main():
     build = os.path.join(ROOT, "build", "release")
+    measures = {"share": measure_share, "survive": measure_survive, "aged": measure_aged}
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0],
                                      epilog="\n".join(__doc__.split("\n")[2:]),
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=["share", "survive"])
+    parser.add_argument("what", choices=measures)
     parser.add_argument("--kafka", action="store_true", help="beside Apache Kafka")
     parser.add_argument("--consumer", action="store_true", help="members of KIP-848")
     parser.add_argument("--repeats", type=int, default=3, help="of share")
     parser.add_argument("--rounds", type=int, default=6, help="of survive")
     parser.add_argument("--members", type=int, default=100, help="and partitions, of share")
-    parser.add_argument("--groups", type=int, default=50, help="of survive")
+    parser.add_argument("--groups", type=int, default=50, help="of survive and aged")
+    parser.add_argument("--commits", type=int, default=15000000, help="of aged")
     parser.add_argument("--quick", action="store_true", help="few, once: does it work?")
     parser.add_argument("--ms", type=int, default=5000, help="so long are commits measured")
     parser.add_argument("--delay-ms", type=int, default=0,
@@ -182,9 +238,9 @@ def main():
     options = parser.parse_args()
     if options.quick:
         options.repeats, options.rounds, options.members, options.groups = 1, 1, 5, 5
-        options.ms = 200
+        options.ms, options.commits = 200, 50000
     try:
-        measure_share(options) if options.what == "share" else measure_survive(options)
+        measures[options.what](options)
     except (Failed, Skipped) as failure:
         print(failure)
         return 1

@@ -74,6 +74,18 @@ def commit(connection, group, topic, partition, offset, me=None):
     return answer.take("iih")[2]
 
 
+def commit_often(connection, group, topic, n_partitions, offset, n):
+    """Sends `n` equal OffsetCommit v2 requests for the topic's first partitions without waiting for
+    the responses, and returns the first error of any response."""
+    body = wire.string(group) + struct.pack(">i", -1) + wire.string("") + struct.pack(">qi", -1, 1)
+    body += wire.string(topic) + struct.pack(">i", n_partitions)
+    body += b"".join(struct.pack(">iqh", p, offset, 0) for p in range(n_partitions))
+    connection.sendall(data(struct.pack(">hhih", 8, 2, 0, 0) + body) * n)
+    errors = [wire.read_exactly(connection, *struct.unpack(">i", wire.read_exactly(connection, 4)))
+              [-2:] for _ in range(n)]
+    return next((struct.unpack(">h", error)[0] for error in errors if any(error)), NONE)
+
+
 def committed(connection, group, topic, partition):
     """OffsetFetch v5: (error, offset)."""
     body = wire.string(group) + struct.pack(">i", 1) + wire.string(topic)

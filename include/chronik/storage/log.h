@@ -35,6 +35,9 @@ struct log_config {
     double min_cleanable_ratio;    /* min.cleanable.dirty.ratio */
     int64_t min_compaction_lag_ms, max_compaction_lag_ms; /* {min,max}.compaction.lag.ms */
     int64_t delete_retention_ms;                          /* delete.retention.ms */
+    /* A coordinator replays this compacted log at each failover, so the log rolls and is compacted
+     * early (docs/develop/compaction.md). */
+    bool is_replayed;
 };
 
 #define LOG_CONFIG_DEFAULT                                                                         \

@@ -35,6 +35,9 @@
 
 enum { INDEX_ENTRIES_MIN = 64 }; /* fewer unsaved entries wait for the next checkpoint */
 enum { POSTPONE_MAX = 64 };
+enum {
+    REPLAYED_BYTES_MAX = 16 << 20
+}; /* that wait for a checkpoint before they can be compacted */
 
 static const struct state CHECKPOINT_STATES[] = {
     [CHECKPOINT_WRITING] = { "writing", .next = STATE(CHECKPOINT_SYNCING), .initial = true },
@@ -65,7 +68,8 @@ static void checkpoint_schedule(struct store *store)
     if (c->first_change_ns == 0 || c->wanted) {
         return;
     }
-    bool soon = c->requested_soon || checkpoint_saves_growth(store);
+    bool soon = c->requested_soon || c->replayed_bytes >= REPLAYED_BYTES_MAX ||
+                checkpoint_saves_growth(store);
     due_ns = max_u64(soon ? min_u64(due_ns, c->began_ns + SOON_NS) : due_ns, c->next_ns);
     c->wanted = loop_now_ns(store->loop) >= due_ns || journal_half_full(store->journal) ||
                 direct_needs_checkpoint(store);
@@ -216,6 +220,7 @@ static void checkpoint_end(struct checkpoint *c)
     free_checkpoint(c);
     if (error == 0 && !store_offline(store)) {
         journal_release(store->journal, lsn);
+        cleaner_checkpointed(store);
     }
 }
 
@@ -636,6 +641,7 @@ void checkpoint_start(struct store *store)
     store->checkpoints.first_change_ns = 0;
     store->checkpoints.began_ns = c->began_ns;
     store->checkpoints.requested_soon = false;
+    store->checkpoints.replayed_bytes = 0;
     store->checkpoints.n_postponed = 0;
 
     c->image = store->checkpoints.spare;

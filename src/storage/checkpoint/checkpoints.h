@@ -19,13 +19,14 @@ struct checkpoints {
     uint64_t saved_lsn; /* covered by the last complete checkpoint */
     uint64_t next_ns;   /* earliest start of the next one, unless the journal fills up */
     bool wanted;
-    uint32_t n_logs;       /* that the last one has encoded */
-    unsigned n_postponed;  /* busy turns in which it was not started */
-    bool requested_soon;   /* direct appends wait for a checkpoint that covers their segment */
-    uint64_t began_ns;     /* of the last checkpoint */
-    struct list new_names; /* of struct log: directories to be synced */
-    bool new_dirs;         /* the store's own directory is to be synced */
-    struct buf spare;      /* the memory of the last image: fresh pages cost more than encoding */
+    uint32_t n_logs;         /* that the last one has encoded */
+    unsigned n_postponed;    /* busy turns in which it was not started */
+    bool requested_soon;     /* direct appends wait for a checkpoint that covers their segment */
+    uint64_t replayed_bytes; /* appended to replayed logs since the last checkpoint began */
+    uint64_t began_ns;       /* of the last checkpoint */
+    struct list new_names;   /* of struct log: directories to be synced */
+    bool new_dirs;           /* the store's own directory is to be synced */
+    struct buf spare;        /* the memory of the last image: fresh pages cost more than encoding */
     struct snapshots snapshots;
     struct checkpoint_base base;
 };

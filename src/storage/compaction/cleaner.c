@@ -1,6 +1,7 @@
 /* The log cleaner: chooses logs to compact, and installs the results.
  *
- * A round takes each log that needs compaction once, the dirtiest first. Only segments qualify that
+ * A round takes each log that needs compaction once, the dirtiest first. Logs that coordinators
+ * replay have a further round after each checkpoint. Only segments qualify that
  * are closed, committed, old enough, free of undecided transactions, and unchanged since the last
  * checkpoint: so recovery finds either them or the journal record of their replacement. Jobs do the
  * work in slices (cleaning.c), and pause while appends are slow. Each group of segments is replaced
@@ -20,12 +21,15 @@ struct cleaner {
     struct store *store;
     struct store_cleaning config;
     struct timer timer;
-    uint64_t round;
+    uint64_t config_ns;          /* the loop's time at `config.now_ms` */
+    uint64_t round;              /* begun by store_clean() */
+    uint64_t replayed_round;     /* begun by store_clean() or by a checkpoint */
     struct cleaning *run;        /* NULL: no log is being compacted */
     struct log *log;             /* a reference */
     struct segment **segments;   /* those of `run->files`, with references */
     uint64_t lsn;                /* `segments` are unchanged since this LSN */
     uint64_t prepend_lsn;        /* of the log, when the compaction began */
+    bool takes_all;              /* a round of store_clean() has not ended yet */
     bool running;                /* a job is running */
     uint64_t began_ns, slice_ns; /* start of this compaction, and of this job */
     uint64_t quiet_ns;           /* the governor's quiet latency when this compaction began */
@@ -99,6 +103,18 @@ static double ratio(const struct cleanable *cleanable)
     return bytes > 0 ? (double)cleanable->dirty_bytes / (double)bytes : 0;
 }
 
+static uint64_t cleaner_round(const struct cleaner *cleaner, const struct log *log)
+{
+    return log->config.is_replayed ? cleaner->replayed_round : cleaner->round;
+}
+
+/* Returns true if the current round has yet to take the log. */
+static bool cleaner_awaits(const struct cleaner *cleaner, const struct log *log)
+{
+    return log->clean_round != cleaner_round(cleaner, log) &&
+           (log->config.is_replayed || cleaner->takes_all);
+}
+
 /* Returns the dirtiest log that is due, or NULL. */
 static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
                                   struct cleanable *ret_cleanable)
@@ -106,7 +122,7 @@ static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
     struct log *chosen = NULL;
     list_each (link, &cleaner->store->used_logs) {
         struct log *log = container_of(link, struct log, used_link);
-        if (!log->config.compact || log->clean_round == cleaner->round || log->damage != NULL ||
+        if (!log->config.compact || !cleaner_awaits(cleaner, log) || log->damage != NULL ||
             log->repairing || !list_empty(&log->ops) || !cleaner_has_all(log) ||
             discards_work_on(log)) {
             continue;
@@ -368,7 +384,7 @@ static void cleaner_begin(struct cleaner *cleaner, struct log *log,
     cleaner->log = log_ref(log);
     cleaner->lsn = cleaner->store->checkpoints.saved_lsn;
     cleaner->prepend_lsn = log->prepend_lsn;
-    log->clean_round = cleaner->round;
+    log->clean_round = cleaner_round(cleaner, log);
     cleaner->began_ns = loop_now_ns(cleaner->store->loop);
     cleaner->quiet_ns = cleaner->store->governor.quiet_ns;
     cleaner->read_bytes = cleaner->kept_bytes = 0;
@@ -388,6 +404,8 @@ static void next_log(struct cleaner *cleaner)
     }
     if (log != NULL) {
         cleaner_begin(cleaner, log, &cleanable, now_ms);
+    } else {
+        cleaner->takes_all = false;
     }
 }
 
@@ -414,8 +432,29 @@ void store_clean(struct store *store, const struct store_cleaning *config)
         .may_delete = config->may_delete,
         .arg = config->arg,
     };
-    if (cleaner->run == NULL) {
+    cleaner->config_ns = loop_now_ns(store->loop);
+    if (!cleaner->takes_all) {
+        cleaner->takes_all = true;
         cleaner->round++;
+        cleaner->replayed_round++;
+    }
+    if (cleaner->run == NULL) {
+        next_log(cleaner);
+    }
+}
+
+void cleaner_checkpointed(struct store *store)
+{
+    struct cleaner *cleaner = store->cleaner;
+    if (cleaner == NULL) {
+        return;
+    }
+    cleaner->replayed_round++;
+    if (cleaner->run == NULL) {
+        /* An outdated time would set delete horizons too early. */
+        uint64_t passed_ms = (loop_now_ns(store->loop) - cleaner->config_ns) / NS_PER_MS;
+        cleaner->config.now_ms += cleaner->config.now_ms > 0 ? (int64_t)passed_ms : 0;
+        cleaner->config_ns += passed_ms * NS_PER_MS;
         next_log(cleaner);
     }
 }

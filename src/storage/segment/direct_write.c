@@ -42,7 +42,8 @@ static const struct direct_from {
 /* Returns true if the log's segments are large enough to justify a checkpoint for each. */
 static bool direct_segment_is_large(const struct log *log)
 {
-    return log->config.segment_bytes >= LARGE_SEGMENT * log->store->config.direct_bytes;
+    return !log->config.is_replayed &&
+           log->config.segment_bytes >= LARGE_SEGMENT * log->store->config.direct_bytes;
 }
 
 /* Returns true if the running checkpoint covers the segment. */

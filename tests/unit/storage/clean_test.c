@@ -542,6 +542,39 @@ static void an_uncommitted_marker_decides_nothing_after_a_restart(void **state)
     fixture_close(fx);
 }
 
+static void fill_replayed(struct fixture *fx, unsigned n_mib)
+{
+    static const uint8_t VALUE[KIB(64)];
+    struct log_config config = LOG_CONFIG_DEFAULT;
+    config.compact = config.is_replayed = true;
+    log_configure(fx->log, &config);
+    for (uint64_t i = 0; i < n_mib * MIB(1) / sizeof VALUE; i++) {
+        put(fx, fx->log, i % KEYS, bytes_of(VALUE, sizeof VALUE), CODEC_NONE);
+    }
+    fixture_run_durable(fx, fx->log);
+}
+
+static bool is_short(struct fixture *fx)
+{
+    return log_size(fx->log) < MIB(2);
+}
+
+/* The only call of store_clean() finds nothing to do. */
+static void a_replayed_log_is_compacted_after_each_checkpoint(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    fixture_open(fx);
+    fixture_compact(fx);
+    fill_replayed(fx, 9);
+    assert_int_equal(fx->log->n_segments, 5); /* uncommitted segments of 1, 1, 2 and 4 MiB */
+    log_set_high_watermark(fx->log, log_end(fx->log));
+    update(fx, fx->log, 0);
+    fixture_run(fx, is_short);
+    assert_in_range(count_records(fx), KEYS, 4 * KEYS);
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -557,6 +590,7 @@ int main(void)
         BOTH_BACKENDS(segments_wait_for_a_checkpoint_before_they_are_compacted),
         BOTH_BACKENDS(a_log_is_not_compacted_while_it_is_copied),
         BOTH_BACKENDS(an_uncommitted_marker_decides_nothing_after_a_restart),
+        BOTH_BACKENDS(a_replayed_log_is_compacted_after_each_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
