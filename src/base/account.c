@@ -125,6 +125,9 @@ void account_refuse(struct account *account, const struct account_refusal *refus
                     struct diag *diag, enum diag_module module)
 {
     account->refused_total++;
+    if (refusal->name.data != NULL) {
+        account->refused_ns = now_ns;
+    }
     account_log(account, refusal, now_ns, diag, module);
 }
 

@@ -40,8 +40,10 @@ chronik_layer(broker
     admin/admin.c
     admin/disk_history.c
     admin/health.c
+    admin/health_commits.c
     admin/health_directories.c
     admin/health_disks.c
+    admin/health_limits.c
     admin/health_mirrors.c
     admin/health_names.c
     admin/health_nodes.c

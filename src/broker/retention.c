@@ -10,7 +10,11 @@
 
 #include "internal.h"
 
-enum { LINES_PER_PASS = 100 }; /* messages about deleted segments; beyond that, one a second */
+enum {
+    LINES_PER_PASS = 100, /* messages about deleted segments; beyond that, one a second */
+    URGENT_PAUSE_MS = 1000,
+    URGENT_PASSES = 3, /* a pass skips logs that are busy, or is merged into a pass under way */
+};
 
 /* ---- the clock -------------------------------------------------------------------------------*/
 
@@ -72,11 +76,37 @@ static void retain(struct timer *timer)
                                                          producer_ms);
     }
     if (is_due) {
-        broker->retention.lines = 0;
+        if (broker->retention.n_urgent == 0) {
+            broker->retention.lines = 0;
+        } else if (replicas_may_delete(&broker->replicas)) {
+            broker->retention.n_urgent--;
+        }
+        if (broker->retention.n_urgent > 0 || disk_is_full(&broker->replicas)) {
+            interval_ms = min_i64(interval_ms, URGENT_PAUSE_MS);
+        }
         broker->retention.due_ns = now_ns + ms_to_ns(interval_ms);
         remote_storage_retain(&broker->replicas, now_ms);
     }
     timer_set_at(timer, min_u64(broker->retention.due_ns, now_ns + ms_to_ns(expiry_ms)));
+}
+
+void broker_retention_consider(struct broker *broker)
+{
+    struct broker_retention *retention = &broker->retention;
+    uint64_t now_ns = loop_now_ns(broker->loop);
+    bool is_lowered = broker->replicas.has_lowered_retention;
+    broker->replicas.has_lowered_retention = false;
+    if (!timer_is_set(&retention->timer) || !(is_lowered || disk_is_full(&broker->replicas))) {
+        return;
+    }
+    if (is_lowered) {
+        retention->lines = 0;
+        retention->n_urgent = URGENT_PASSES;
+    }
+    if (retention->due_ns > now_ns + URGENT_PAUSE_MS * NS_PER_MS) {
+        retention->due_ns = now_ns;
+        timer_set_at(&retention->timer, max_u64(now_ns, retention->first_ns));
+    }
 }
 
 bool broker_retention_may_delete(void *arg, const struct log *log)
@@ -180,8 +210,10 @@ void broker_retention_start(struct broker *broker)
         delay_ms = max_i64(delay_ms, interval_ms);
     }
     broker->retention.due_ns = loop_now_ns(broker->loop) + ms_to_ns(delay_ms);
+    broker->retention.first_ns = loop_now_ns(broker->loop) + first_ns;
     timer_set_in(&broker->retention.timer, first_ns);
     timer_set_in(&broker->retention.cleaner, first_ns);
+    broker_retention_consider(broker);
 }
 
 void broker_retention_stop(struct broker *broker)

@@ -141,6 +141,19 @@ static void warn_of_hanging_transaction(struct partition *p)
     }
 }
 
+/* Keeps the list from which the health check finds stalled leaders without a scan. */
+static void track_uncommitted(struct partition *p, bool has_advanced)
+{
+    bool waits = p->high_watermark < log_end(p->log);
+    if (has_advanced || !waits) {
+        list_remove(&p->uncommitted);
+    }
+    if (waits && p->role == PARTITION_LEADER && list_empty(&p->uncommitted)) {
+        p->waiting_since_ns = loop_now_ns(p->replicas->loop);
+        list_push_back(&p->replicas->uncommitted, &p->uncommitted);
+    }
+}
+
 /* The high watermark is at least the local start, whether or not the records below were committed.
  * The last stable offset mostly follows it, but may wait for a search of the log. */
 static void move_high_watermark(struct partition *p)
@@ -154,13 +167,14 @@ static void move_high_watermark(struct partition *p)
         p->high_watermark = end;
         log_set_high_watermark(p->log, end);
     }
+    track_uncommitted(p, moved);
     int64_t stable_end = log_last_stable_offset(p->log, p->high_watermark);
     if (moved || stable_end != p->stable_end) {
         p->unstable_since_ns = stable_end != p->stable_end ? 0 : p->unstable_since_ns;
         p->stable_end = stable_end;
-        warn_of_hanging_transaction(p);
         notify_watches(p);
     }
+    warn_of_hanging_transaction(p);
 }
 
 /* The epoch begins at the log's end, once no truncation, restore or restart can move that. */
@@ -312,6 +326,7 @@ struct partition *partition_new(struct replicas *replicas, struct topic_replicas
     p->leader = p->leader_epoch = p->partition_epoch = -1;
     list_push_back(&replicas->partitions, &p->link);
     list_init(&p->pending);
+    list_init(&p->uncommitted);
     list_init(&p->committed_waits);
     list_init(&p->durable_waits);
     list_init(&p->watches);
@@ -330,6 +345,9 @@ struct partition *partition_new(struct replicas *replicas, struct topic_replicas
 static void leave_role(struct partition *p, enum partition_role role)
 {
     mirrored_cut_stop(p);
+    if (role != PARTITION_BECOMING) {
+        list_remove(&p->uncommitted);
+    }
     if (p->role == PARTITION_LEADER) {
         p->replicas->n_leaders--;
     }

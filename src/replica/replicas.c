@@ -201,6 +201,7 @@ void replicas_topic_deleted(struct replicas *r, const struct uuid *id)
 
 /* ---- settings ---------------------------------------------------------------------------------*/
 
+/* A lower min.insync.replicas may release a leader's watermarks, and no write may come to do so. */
 static void replica_configure(struct partition *p)
 {
     const struct image_partition *state = partition_metadata(p);
@@ -209,6 +210,27 @@ static void replica_configure(struct partition *p)
         partition_configure_log(p);
         replica_status_recount(p);
     }
+    if (p->log != NULL && p->role == PARTITION_LEADER &&
+        (p->high_watermark < log_end(p->log) || p->low_watermark < log_start_offset(p->log))) {
+        isr_consider(p);
+        loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
+    }
+}
+
+/* A negative limit is no limit. */
+static bool retention_limit_fell(int64_t was, int64_t now)
+{
+    return now >= 0 && (was < 0 || now < was);
+}
+
+static bool retention_is_lower(const struct topic_config *was, const struct topic_config *now)
+{
+    return (now->log.delete_old && !was->log.delete_old) ||
+           retention_limit_fell(was->log.retention_ms, now->log.retention_ms) ||
+           retention_limit_fell(was->log.retention_bytes, now->log.retention_bytes) ||
+           retention_limit_fell(was->tiering.local_retention_ms, now->tiering.local_retention_ms) ||
+           retention_limit_fell(was->tiering.local_retention_bytes,
+                                now->tiering.local_retention_bytes);
 }
 
 static void replica_take_defaults(struct replica_scan *scan, struct partition *p)
@@ -226,6 +248,8 @@ static void replicas_configure(struct replicas *r, struct topic_replicas *topic,
     if (from == NULL) {
         return;
     }
+    const struct topic_config was = topic->config;
+    bool was_restoring = topic->kind == TOPIC_KIND_RESTORING; /* which suspends retention */
     topic->kind = topic_kind_of(from);
     if (defaults != NULL && image_topic_configs(from)->n == 0 &&
         topic->kind != TOPIC_KIND_RESTORING) {
@@ -233,6 +257,7 @@ static void replicas_configure(struct replicas *r, struct topic_replicas *topic,
     } else {
         resolve_config(r, from, &topic->config);
     }
+    r->has_lowered_retention |= !was_restoring && retention_is_lower(&was, &topic->config);
     bool at_once = defaults == NULL || r->remote != NULL;
     for (int32_t i = 0; at_once && i < topic->n_partitions; i++) {
         if (topic->partitions[i] != NULL) {
@@ -323,6 +348,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     list_init(&r->partitions);
     list_init(&r->scans);
     list_init(&r->pending);
+    list_init(&r->uncommitted);
     response_memory_init(&r->responses, loop);
     r->memory_bytes = UINT64_MAX;
     loop_task_init(&r->take_roles, replicas_take_roles);

@@ -318,6 +318,15 @@ uint64_t log_size(const struct log *log)
     return bytes;
 }
 
+uint64_t log_size_below(const struct log *log, int64_t offset)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < log->n_segments && log_segment_end(log, i) <= offset; i++) {
+        bytes += log->segments[i]->bytes;
+    }
+    return bytes;
+}
+
 const char *log_damage(const struct log *log)
 {
     return log->damage;

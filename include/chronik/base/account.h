@@ -46,6 +46,7 @@ struct account {
     uint64_t known_max;     /* the limit for existing owners */
     uint64_t refused_total; /* refusals and early evictions */
     uint64_t logged_total;  /* `refused_total` when the last warning was due */
+    uint64_t refused_ns;    /* when an owner with a name was last refused; 0: never */
     struct diag_limit log_limit;
     struct list owners[64]; /* struct account_owner, by log2 of their bytes */
 };

@@ -13,12 +13,18 @@ struct broker;
 struct broker_retention {
     struct timer timer;   /* the next check of segments or producers */
     uint64_t due_ns;      /* the next check of segments */
+    uint64_t first_ns;    /* the earliest time of any check */
+    unsigned n_urgent;    /* passes that do not wait for log.retention.check.interval.ms */
     struct timer cleaner; /* log.cleaner.backoff.ms */
     struct trusted_clock clock;
     enum trusted_clock_state clock_state; /* as last logged */
     uint32_t lines;                       /* messages about deleted segments in this pass */
     struct diag_limit line_limit;
 };
+
+/* Call when settings or the free space have changed. Retention runs at once if a disk is full, or
+ * if a topic's retention was lowered. */
+void broker_retention_consider(struct broker *broker);
 
 /* The timers run while the broker serves. The last two functions are callbacks of the store. */
 void broker_retention_init(struct broker *broker);

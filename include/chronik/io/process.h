@@ -8,6 +8,9 @@
 /* Raises RLIMIT_NOFILE to its hard limit; returns the limit then in force. */
 uint64_t process_raise_file_limit(void);
 
+/* Returns true if the process cannot open another file or accept another connection now. */
+bool process_lacks_descriptors(void);
+
 /* Makes malloc keep up to so much freed memory, since the kernel has to zero each page that it
  * hands out again. */
 void process_keep_memory(int mebibytes);

@@ -101,6 +101,8 @@ enum mirror_event {
 };
 
 #define MIRROR_STALE_TEXT "may have keys that the source has deleted"
+#define MIRROR_BLOCKED_TEXT                                                                        \
+    "blocks read_committed consumers with a transaction that the source has ended"
 
 /* Words and a sentence for operators; "unknown" for any other number. */
 const char *mirror_state_word(int state);

@@ -66,6 +66,8 @@ struct partition {
     int64_t stable_end;         /* the last stable offset that watches were notified of */
     uint64_t unstable_since_ns; /* since when that is below the high watermark; 0: it is not */
     uint64_t warned_ns;         /* when that was last logged */
+    struct list uncommitted;    /* in replicas->uncommitted */
+    uint64_t waiting_since_ns;  /* since when the high watermark has waited in that list */
     int64_t low_watermark;      /* of a leader: the lowest durable log start of the in-sync set */
 
     struct loop_task advance;    /* queued while dirty */

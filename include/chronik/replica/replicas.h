@@ -62,6 +62,7 @@ struct replicas {
     /* the directory is not the one that the cluster knew last: its committed records may have been
      * superseded */
     bool returned;
+    bool has_lowered_retention; /* of a topic; the broker clears this when it schedules a pass */
     bool had_bucket;         /* according to the directories; the metadata may be older, or new */
     bool rack_aware;         /* replica.selector.class sends consumers to replicas in their rack */
     uint64_t lease_until_ns; /* see replicas_hold_lease(); initially unlimited */
@@ -73,6 +74,8 @@ struct replicas {
     struct list partitions; /* all replicas, oldest first */
     struct list scans;      /* of struct replica_scan: those under way */
     struct list pending;    /* replicas that wait for `take_roles`: partition_apply_metadata() */
+    /* leaders with records above the high watermark, by `waiting_since_ns` */
+    struct list uncommitted;
     struct loop_task take_roles;
     struct replicas_loading loading;
     struct replica_scan configure; /* gives the logs new defaults */

@@ -79,6 +79,9 @@ void log_set_purge_limit(struct log *log, int64_t offset);
 /* Bytes of all batches. */
 uint64_t log_size(const struct log *log);
 
+/* Returns the bytes of the local segments that a log start of `offset` would delete. */
+uint64_t log_size_below(const struct log *log, int64_t offset);
+
 /* Returns a description of the log's damage (rule 18), or NULL. A damaged log serves batches that
  * verify, but must not lead. */
 const char *log_damage(const struct log *log);

@@ -32,6 +32,7 @@ struct stray_dir {
     int32_t partition;
     int32_t last_epoch;    /* -1: unknown */
     int64_t start, end;    /* offsets [start, end) */
+    int64_t committed;     /* the records below it may have been committed; 0: not recorded */
     uint64_t bytes;        /* of its segments */
     int64_t compared;      /* private: a comparison has found nothing to trim up to here */
     uint64_t wanted_bytes; /* private: the space for which a trim waits */

@@ -17,10 +17,11 @@
 enum { HEALTH_COPIES_MAX = 1000, HEALTH_GROUPS_MAX = 100 };
 
 struct health_listing {
-    struct text topic; /* being scanned; null: none yet */
-    int32_t partition; /* of that topic, or of __transaction_state */
-    int32_t epoch;     /* of the coordinator being scanned */
-    uint64_t place;    /* in that coordinator (map_scan()) */
+    struct text topic;               /* being scanned; null: none yet */
+    int32_t partition;               /* of that topic, or of __transaction_state */
+    int32_t epoch;                   /* of the coordinator being scanned */
+    uint64_t place;                  /* in that coordinator (map_scan()) */
+    const struct partition *replica; /* whose producers are being visited */
 };
 
 /* Returns the array of `n` items with room for one more. Its capacity is a power of two. */
@@ -44,6 +45,9 @@ static void health_add_open(void *arg, const struct producer_state *state)
         return;
     }
     bool may_name = permits(request, ACL_TOPIC, listing->topic, ACL_DESCRIBE);
+    const struct partition *p = listing->replica;
+    bool blocks = state->txn_first_offset <= p->stable_end && p->unstable_since_ns != 0;
+    uint64_t blocked_ns = blocks ? loop_now_ns(request->api->loop) - p->unstable_since_ns : 0;
     out->open_txns =
         health_grow_list(request, out->open_txns, out->n_open_txns, sizeof *out->open_txns);
     out->open_txns[out->n_open_txns++] = (struct describe_health_response_open_txn){
@@ -53,6 +57,7 @@ static void health_add_open(void *arg, const struct producer_state *state)
         .producer_id = state->producer_id,
         .producer_epoch = state->epoch,
         .coordinator_epoch = state->coordinator_epoch,
+        .blocked_ms = (int64_t)(blocked_ns / NS_PER_MS),
     };
 }
 
@@ -76,6 +81,7 @@ static bool health_list_open(struct request *request)
     const struct partition *p = topic_partition(topic, listing->partition);
     if (p != NULL && p->log != NULL && p->role == PARTITION_LEADER &&
         p->stable_end < p->high_watermark && coord_is_sure(api->coord)) {
+        listing->replica = p;
         producers_each(log_producers(p->log), health_add_open, request);
         loop_spend(api->loop,
                    (unsigned)(producers_count(log_producers(p->log)) / PRODUCERS_PER_UNIT));
@@ -92,6 +98,9 @@ static void health_add_live(void *arg, const struct txn_listing *txn)
         out->live_producers = health_grow_list(request, out->live_producers, out->n_live_producers,
                                                sizeof *out->live_producers);
         out->live_producers[out->n_live_producers++] = txn->producer_id;
+        out->live_timeouts_ms = health_grow_list(
+            request, out->live_timeouts_ms, out->n_live_timeouts_ms, sizeof *out->live_timeouts_ms);
+        out->live_timeouts_ms[out->n_live_timeouts_ms++] = txn->timeout_ms;
     }
 }
 
@@ -167,6 +176,9 @@ static bool health_list_copy(struct request *request)
         copy->committed = p->high_watermark;
         copy->end = log_end(p->log);
         copy->epoch = log_last_epoch(p->log);
+        if (asked->trim_before >= 0) {
+            copy->trimmed_bytes = (int64_t)log_size_below(p->log, asked->trim_before);
+        }
         copy->is_damaged = log_damage(p->log) != NULL;
         copy->is_reported |= !copy->is_damaged && !store_recovery(store)->damaged;
     }

@@ -378,6 +378,7 @@ static const struct {
     { "impairments", health_check_impairments, true },
     { "leaders", health_check_leaders, false },
     { "coordinators", health_check_coordinators, false },
+    { "commits", health_check_commits, false },
     { "damage", health_check_damage, false },
     { "spare-replicas", health_check_spare_replicas, true },
     { "clocks", health_check_clock, false },
@@ -398,6 +399,7 @@ static const struct {
     { "dead-letters", queues_check_health, true },
     { "clients", health_check_clients, false },
     { "memory", health_check_memory, false },
+    { "limits", health_check_limits, false },
     { "throttles", health_check_throttles, true },
     { "copies", health_check_copies, true },
 };

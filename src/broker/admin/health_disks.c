@@ -9,6 +9,7 @@
 #include "health_report.h"
 
 #include <chronik/io/pool.h>
+#include <chronik/io/process.h>
 #include <chronik/raft/store.h>
 #include <chronik/wire/api.h>
 #include <errno.h>
@@ -228,7 +229,8 @@ static void health_check_dir(struct health_report *report, struct text dir, uint
     int error = 0;
     if (probe != NULL) {
         uint64_t age_ns = loop_now_ns(broker->loop) - probe->began_ns;
-        hangs = probe->running && age_ns >= DISK_HANG_NS;
+        /* A probe also waits for a descriptor, which health_check_limits() reports. */
+        hangs = probe->running && age_ns >= DISK_HANG_NS && !process_lacks_descriptors();
         error = !probe->running && age_ns < 2 * DISK_HANG_NS ? probe->error : 0;
     }
     const char *where =
@@ -244,7 +246,7 @@ static void health_check_dir(struct health_report *report, struct text dir, uint
         health_fault(report, arena_printf(arena, "the disk of %s is full", where),
                      arena_printf(arena,
                                   "free space in %s, beginning with kept data that you do not need "
-                                  "(chronikctl kept list)",
+                                  "(chronikctl kept list), or shorten the retention",
                                   where));
     } else if (error != 0) {
         health_about(report, PROBLEM_DISK_FAILED)->path = dir;

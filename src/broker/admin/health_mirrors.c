@@ -18,6 +18,9 @@ static const char *mirrors_topic_fault(const struct mirror_status *s, struct are
     if (s->n_in[MIRROR_IS_FAILED] > 0) {
         return arena_printf(arena, "has failed: %s", mirror_fault_text(s->fault)).data;
     }
+    if (s->is_blocked) {
+        return MIRROR_BLOCKED_TEXT;
+    }
     if (s->late > 0) {
         return arena_printf(arena, "has stopped, and the source has %" PRId64 " more offset%s",
                             s->late, s->late == 1 ? "" : "s")

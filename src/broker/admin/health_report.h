@@ -80,6 +80,12 @@ void health_check_strays(struct health_report *report);
 /* health_nodes.c */
 void health_check_impairments(struct health_report *report);
 
+/* health_commits.c */
+void health_check_commits(struct health_report *report);
+
+/* health_limits.c */
+void health_check_limits(struct health_report *report);
+
 /* health_mirrors.c */
 void mirrors_check_health(struct health_report *report);
 

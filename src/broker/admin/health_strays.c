@@ -1,4 +1,5 @@
-/* The health check that names the topics of this node's stray logs, and unfinished restores. */
+/* The health check that names the topics of this node's stray logs, and unfinished restores.
+ * A stray log with committed records is a fault, because no consumer gets those records. */
 #include "health_report.h"
 
 #include <chronik/meta/kept.h>
@@ -75,7 +76,7 @@ void health_check_strays(struct health_report *report)
     const struct stores *stores = &report->broker->stores;
     struct arena *arena = report->arena;
     struct stray_names names = { 0 };
-    size_t n_strays = 0;
+    size_t n_strays = 0, n_committed = 0;
     health_check_unfinished_restores(report);
     for (size_t i = 0; i < stores->n; i++) {
         size_t n;
@@ -84,6 +85,7 @@ void health_check_strays(struct health_report *report)
             if (stray_dir_is_permanent(stores->items[i], &dirs[k])) {
                 stray_names_add(&names, report, dirs[k].topic);
                 n_strays++;
+                n_committed += dirs[k].start < min_i64(dirs[k].committed, dirs[k].end);
             }
         }
     }
@@ -114,9 +116,12 @@ void health_check_strays(struct health_report *report)
         health_about(report, PROBLEM_RECORDS_KEPT)->topic =
             arena_text(arena, text_of(names.items[i]));
     }
-    health_note(report,
-                arena_printf(arena, "node %" PRId32 " keeps %zu stray log%s%s%s",
-                             report->broker->node_id, n_strays, n_strays > 1 ? "s" : "", list,
-                             names.n > 0 && names.has_more ? " and other topics" : ""),
-                remedy);
+    if (names.n == 0 && n_committed > 0) {
+        health_about(report, PROBLEM_RECORDS_KEPT);
+    }
+    struct text message = arena_printf(
+        arena, "node %" PRId32 " keeps %zu stray log%s%s%s%s", report->broker->node_id, n_strays,
+        n_strays > 1 ? "s" : "", list, names.n > 0 && names.has_more ? " and other topics" : "",
+        n_committed > 0 ? ", with records that may have been committed" : "");
+    (n_committed > 0 ? health_fault : health_note)(report, message, remedy);
 }

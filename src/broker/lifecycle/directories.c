@@ -341,6 +341,7 @@ static void directory_has_room(void *arg)
 {
     struct broker *broker = broker_of(arg);
     full_disk_changed(&broker->replicas);
+    broker_retention_consider(broker);
     produce_resume_waiting(&broker->api);
     fetchers_resume(&broker->replicas);
 }

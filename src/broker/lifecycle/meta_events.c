@@ -207,6 +207,7 @@ static void configs_changed(void *arg, enum image_resource type, struct text nam
     } else if (broker->replicas.started && configs_are_of_all_topics(broker, type, name)) {
         replicas_config_changed(&broker->replicas);
     }
+    broker_retention_consider(broker);
     if (type == IMAGE_AGREED) {
         stamps_follow_bucket(broker);
         site_follow(broker);

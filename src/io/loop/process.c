@@ -16,6 +16,16 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+bool process_lacks_descriptors(void)
+{
+    int fd = open("/", O_PATH | O_CLOEXEC);
+    if (fd < 0) {
+        return errno == EMFILE || errno == ENFILE;
+    }
+    close(fd);
+    return false;
+}
+
 uint64_t process_raise_file_limit(void)
 {
     enum { FILES_EXPECTED = 32768 };

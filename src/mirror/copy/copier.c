@@ -80,6 +80,7 @@ void copier_note_problem(struct copier *c, const char *problem)
 static void copier_set_goal(struct copier *c)
 {
     c->goal = c->source_end;
+    c->goal_stable_end = c->source_stable_end;
     c->goal_ns = c->heard_ns;
     c->goal_asked_ns = c->asked_ns;
 }
@@ -99,6 +100,9 @@ static void copier_track_lag(struct copier *c)
         copier_set_goal(c);
     }
     if (committed >= c->goal) {
+        const struct partition *p = c->watch.partition;
+        c->is_blocked = p->stable_end < min_i64(c->goal_stable_end, committed) &&
+                        !log_is_searching_txns(p->log);
         c->synced_ns = c->goal_ns;
         c->caught_up_ms = loop_wall_ms(loop) - describe_age_ms(c->copiers->all, c->goal_asked_ns);
         copier_set_goal(c);
@@ -127,6 +131,7 @@ void copier_describe(struct copier *c, struct describe_mirrors_response_partitio
         bool lags = c->watch.partition->high_watermark < c->source_end;
         to->source_end = c->source_end;
         to->source_stable_end = c->source_stable_end;
+        to->is_blocked = c->is_blocked && to->stage == MIRROR_STAGE_COPYING;
         to->silent_ms = describe_age_ms(all, c->heard_ns);
         to->behind_ms = lags ? describe_age_ms(all, c->synced_ns) : 0;
     }

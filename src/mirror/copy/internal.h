@@ -81,6 +81,7 @@ struct copier {
     bool is_behind;       /* far, so that it takes the slow lane */
     bool is_out_of_range; /* the source's log start has to tell on which side */
     bool is_stale;        /* R8 */
+    bool is_blocked;      /* at the last goal, the last stable offset was below the source's */
     bool has_late_writes; /* more than markers follow the mirrored end at the source */
     bool has_inspected;   /* what follows there, since its end was last taken */
     const char *problem;  /* static, or NULL */
@@ -94,10 +95,11 @@ struct copier {
     int64_t skipped;
 
     int64_t source_start, source_end, source_stable_end;
-    uint64_t heard_ns;  /* when those were valid */
-    int64_t goal;       /* an earlier end of the source, which is not committed here yet */
-    uint64_t goal_ns;   /* when that was valid; 0: no goal */
-    uint64_t synced_ns; /* all that the source had then is committed here */
+    uint64_t heard_ns;       /* when those were valid */
+    int64_t goal;            /* an earlier end of the source, which is not committed here yet */
+    int64_t goal_stable_end; /* the source's last stable offset at that end */
+    uint64_t goal_ns;        /* when that was valid; 0: no goal */
+    uint64_t synced_ns;      /* all that the source had then is committed here */
     /* A response may be any time on its way, so R8 goes by the requests behind `heard_ns` and
      * `goal_ns`. */
     uint64_t asked_ns, goal_asked_ns;

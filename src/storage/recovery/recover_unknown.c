@@ -92,7 +92,7 @@ static bool unknown_is_explained(const struct recovery *r, const struct log *log
 static int unknown_make_stray(const struct log *log, const char *stray, const char *why)
 {
     int error = log_dir_make(stray, &log->topic_id, stray);
-    error = error == 0 ? stray_write_note(stray, text_of(log->topic), log->start, why) : error;
+    error = error == 0 ? stray_write_note(stray, text_of(log->topic), log->start, 0, why) : error;
     error = error == 0 ? log_dir_sync(stray) : error;
     return error == 0 ? dir_sync(log->store->path) : error;
 }

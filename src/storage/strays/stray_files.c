@@ -5,6 +5,7 @@
  *     topic=orders    the directory's name may have only the beginning
  *     start=1200      the log start, which may lie inside a segment
  *     why=…           for the operator
+ *     committed=1300  the records below this offset may have been committed; missing: not known
  *     kind=deleted    struct stray_terms; these four lines are missing for STRAY_KIND_SET_ASIDE
  *     since=1767225600000
  *     delay=-1
@@ -47,26 +48,39 @@ static const char *const STRAY_KIND_WORDS[STRAY_KINDS] = {
     [STRAY_KIND_REPLICA] = "replica",
 };
 
-int stray_write_terms(const char *path, const char *stray_path, struct text topic, int64_t start,
-                      const char *why, const struct stray_terms *terms)
+/* Releases `more`, which has the lines that not every note has. */
+static int stray_save_note(const char *path, struct text topic, int64_t start, const char *why,
+                           struct buf *more)
 {
     char *file = mem_sprintf("%s/" STRAY_NOTE, path);
     struct buf content = { 0 };
     buf_printf(&content, "topic=%.*s\nstart=%" PRId64 "\nwhy=%s\n", TEXT_ARG(topic), start, why);
-    if (terms->kind != STRAY_KIND_SET_ASIDE) {
-        buf_printf(&content, "kind=%s\nsince=%" PRId64 "\ndelay=%" PRId64 "\nname=%s\n",
-                   STRAY_KIND_WORDS[terms->kind], terms->since_ms, terms->delay_ms,
-                   strrchr(stray_path, '/') + 1);
-    }
+    buf_put(&content, more->data, more->len);
+    buf_release(more);
     int error = file_replace(file, buf_bytes(&content));
     buf_release(&content);
     free(file);
     return error == -ENOENT ? 0 : error;
 }
 
-int stray_write_note(const char *path, struct text topic, int64_t start, const char *why)
+int stray_write_terms(const char *path, const char *stray_path, struct text topic, int64_t start,
+                      const char *why, const struct stray_terms *terms)
 {
-    int error = stray_write_terms(path, path, topic, start, why, &(struct stray_terms){ 0 });
+    struct buf more = { 0 };
+    if (terms->kind != STRAY_KIND_SET_ASIDE) {
+        buf_printf(&more, "kind=%s\nsince=%" PRId64 "\ndelay=%" PRId64 "\nname=%s\n",
+                   STRAY_KIND_WORDS[terms->kind], terms->since_ms, terms->delay_ms,
+                   strrchr(stray_path, '/') + 1);
+    }
+    return stray_save_note(path, topic, start, why, &more);
+}
+
+int stray_write_note(const char *path, struct text topic, int64_t start, int64_t committed,
+                     const char *why)
+{
+    struct buf more = { 0 };
+    buf_printf(&more, "committed=%" PRId64 "\n", committed);
+    int error = stray_save_note(path, topic, start, why, &more);
     return file_error_is_full(error) ? 0 : error;
 }
 
@@ -96,6 +110,8 @@ static void stray_read_note(struct stray_dir *dir, struct text topic)
             topic = value;
         } else if (text_is(key, "start")) {
             text_to_i64(value, &dir->start);
+        } else if (text_is(key, "committed")) {
+            text_to_i64(value, &dir->committed);
         } else if (text_is(key, "why") && value.len > 0) {
             why = value;
         } else if (text_is(key, "kind")) {

@@ -63,7 +63,8 @@ bool stray_name_parse(struct text name, struct log_dir_name *ret_name);
 
 /* Records in a directory why it is kept, and what its name and segments do not tell. Succeeds
  * without doing so if the disk is full or the directory is missing. */
-int stray_write_note(const char *path, struct text topic, int64_t start, const char *why);
+int stray_write_note(const char *path, struct text topic, int64_t start, int64_t committed,
+                     const char *why);
 
 /* Like stray_write_note(), for a directory that is called `stray_path` or is about to be, with
  * terms. It fails on a full disk. */

@@ -48,7 +48,8 @@ struct discard_op {
     struct job job; /* marks the log's directory, or copies from it */
     char *log_dir;
     struct uuid topic_id;
-    int64_t start; /* of the log */
+    int64_t start;     /* of the log */
+    int64_t committed; /* as in struct stray_dir */
     struct backup_range range;
     bool copies; /* copies the records from `offset` on; the log stays */
     bool fails_if_full;
@@ -117,7 +118,7 @@ static void discard_run(struct job *job)
                                       text_of(op->log->topic), op->start, op->why, &op->terms);
     } else if (op->error == 0) {
         op->error = stray_write_note(op->copies ? op->dir : op->log_dir, text_of(op->log->topic),
-                                     op->start, DISCARD_RULES[op->reason].why_kept);
+                                     op->start, op->committed, DISCARD_RULES[op->reason].why_kept);
     }
     if (op->error == 0 && (op->copies || op->makes_dir)) {
         op->error = dir_sync(op->log->store->path);
@@ -152,6 +153,13 @@ static bool discard_is_saved(const struct log *log)
     const struct segment *last = log_last_segment(log);
     return log->tail.written == log->tail.end &&
            (last == NULL || last->lsn <= log->store->checkpoints.saved_lsn);
+}
+
+/* The high watermark is saved with a delay, so after a crash it may be below committed records. */
+static int64_t discard_committed_end(const struct log *log)
+{
+    int64_t doubted = store_recovery(log->store)->clean ? 0 : min_i64(log->recovered_end, log->end);
+    return max_i64(log->high_watermark, doubted);
 }
 
 void discards_work(struct store *store)
@@ -196,6 +204,7 @@ void discards_work(struct store *store)
             discards->n_jobs++;
             op->makes_dir = op->terms.since_ms > 0 && !op->log->has_dir;
             op->start = op->log->start;
+            op->committed = discard_committed_end(op->log);
             op->range = backup_range_of(op->log);
             store_job_start(store, &op->job, discard_run, discard_ran);
         } else {

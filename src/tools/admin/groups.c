@@ -5,6 +5,8 @@
 
 #include <chronik/wire/codec.h>
 
+enum { GROUPS_RETRIES = 20, GROUPS_RETRY_MS = 50 }; /* for all groups of a call together */
+
 /* ---- which groups -----------------------------------------------------------------------------*/
 
 static int groups_compare(const void *a, const void *b)
@@ -50,6 +52,27 @@ bool groups_list(struct admin *admin, const struct metadata_response *metadata,
     return admin->n_errors == n_errors;
 }
 
+bool groups_check_coordinators(struct admin *admin, const struct metadata_response *metadata)
+{
+    for (int32_t i = 0; i < metadata->n_topics; i++) {
+        const struct metadata_response_topic *topic = &metadata->topics[i];
+        int32_t n_leaderless = 0;
+        for (int32_t k = 0; k < topic->n_partitions && text_is(topic->name, "__consumer_offsets");
+             k++) {
+            n_leaderless += topic->partitions[k].leader_id < 0;
+        }
+        if (n_leaderless > 0) {
+            admin_refused(admin, "topic", topic->name, KAFKA_COORDINATOR_NOT_AVAILABLE,
+                          arena_printf(&admin->arena,
+                                       "groups may be missing, because %d of %d partitions have no "
+                                       "leader; see chronikctl status",
+                                       n_leaderless, topic->n_partitions));
+            return false;
+        }
+    }
+    return true;
+}
+
 bool groups_find(struct admin *admin, const char *const *names, size_t n, struct groups *ret_groups)
 {
     uint64_t n_errors = admin->n_errors;
@@ -76,9 +99,10 @@ bool groups_find(struct admin *admin, const char *const *names, size_t n, struct
     return admin->n_errors == n_errors;
 }
 
-/* Takes those of all groups that the name fits, unless an earlier name has taken them. */
-static void groups_match(struct admin *admin, const struct groups *all, const char *wanted,
-                         bool is_regex, bool *is_taken, struct groups *groups)
+/* Takes those of all groups that the name fits, unless an earlier name has taken them. Returns
+ * false if the name fits no group. */
+static bool groups_match(const struct groups *all, const char *wanted, bool is_regex,
+                         bool *is_taken, struct groups *groups)
 {
     bool is_found = false;
     for (size_t i = 0; i < all->n; i++) {
@@ -89,10 +113,7 @@ static void groups_match(struct admin *admin, const struct groups *all, const ch
             is_found = is_taken[i] = true;
         }
     }
-    if (!is_found) {
-        admin_refused(admin, "group", text_of(wanted), KAFKA_GROUP_ID_NOT_FOUND,
-                      text_of("no group has such a name"));
-    }
+    return is_found;
 }
 
 bool groups_find_named(struct admin *admin, const struct metadata_response *metadata,
@@ -105,10 +126,14 @@ bool groups_find_named(struct admin *admin, const struct metadata_response *meta
     if (!groups_list(admin, metadata, &all)) {
         return false;
     }
+    bool is_complete = groups_check_coordinators(admin, metadata);
     bool *is_taken = arena_zalloc_array(&admin->arena, all.n, sizeof *is_taken);
     groups.items = admin_items(admin, all.n, group);
     for (size_t i = 0; i < names.n; i++) {
-        groups_match(admin, &all, names.items[i], names.is_regex, is_taken, &groups);
+        if (!groups_match(&all, names.items[i], names.is_regex, is_taken, &groups) && is_complete) {
+            admin_refused(admin, "group", text_of(names.items[i]), KAFKA_GROUP_ID_NOT_FOUND,
+                          text_of("no group has such a name"));
+        }
     }
     *ret_groups = groups;
     return true;
@@ -182,6 +207,14 @@ static void groups_read_offsets(struct admin *admin, const struct topics *topics
                                 struct group *group, const struct client_call *call)
 {
     const struct offset_fetch_response *response = admin_response(admin, call);
+    int16_t error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (response != NULL) {
+        error = (int16_t)(response->n_groups == 1 ? response->groups->error : response->error);
+    }
+    bool is_unavailable = error == KAFKA_COORDINATOR_NOT_AVAILABLE ||
+                          error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+                          error == KAFKA_NOT_COORDINATOR;
+    group->error = (int16_t)(is_unavailable ? error : KAFKA_NONE);
     for (int32_t t = 0; response != NULL && t < response->n_topics; t++) {
         const struct offset_fetch_response_topic *topic = &response->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
@@ -503,12 +536,19 @@ bool groups_read(struct admin *admin, const struct topics *topics, struct groups
         offsets[i] = groups_request_offsets(admin, &groups->items[i]);
     }
     admin_wait(admin);
-    for (size_t i = 0; i < groups->n; i++) {
+    for (size_t i = 0, n_retries = 0; i < groups->n; i++) {
         struct group *group = &groups->items[i];
         if (group_is_share(group)) {
             groups_read_start_offsets(admin, group, offsets[i]);
         } else {
             groups_read_offsets(admin, topics, group, offsets[i]);
+        }
+        /* A node may be named as the coordinator just before it takes that role. */
+        for (; group->error == KAFKA_NOT_COORDINATOR && n_retries < GROUPS_RETRIES; n_retries++) {
+            admin_sleep(admin, GROUPS_RETRY_MS);
+            const struct client_call *again = groups_request_offsets(admin, group);
+            admin_wait(admin);
+            groups_read_offsets(admin, topics, group, again);
         }
         if (group->n_commits > 0) {
             qsort(group->commits, (size_t)group->n_commits, sizeof *group->commits,

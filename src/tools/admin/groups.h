@@ -37,6 +37,7 @@ struct group {
     struct text protocol;          /* "consumer", "connect", …; null: unknown, or none */
     struct text assignor;          /* empty: none */
     int32_t epoch, assigned_epoch; /* -1: the group is a classic one */
+    int16_t error;                 /* why its coordinator is unavailable; else KAFKA_NONE */
     struct group_member *members;
     int32_t n_members; /* -1: its coordinator does not know the group */
     struct group_commit *commits;
@@ -52,6 +53,10 @@ struct groups {
 /* Lists all groups, sorted by id. Returns false if a broker fails or refuses. */
 bool groups_list(struct admin *admin, const struct metadata_response *metadata,
                  struct groups *ret_groups);
+
+/* Returns false after reporting that a list would lack groups, because a partition of
+ * __consumer_offsets has no leader. `metadata` must describe all topics. */
+bool groups_check_coordinators(struct admin *admin, const struct metadata_response *metadata);
 
 /* Finds the coordinators of these groups, which need not exist. Fails like groups_list(). */
 bool groups_find(struct admin *admin, const char *const *names, size_t n,

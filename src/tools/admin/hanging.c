@@ -1,9 +1,19 @@
 /* Finds hanging transactions in three rounds: leaders, coordinators, and the leaders again.
  *
  * A coordinator knows a transaction from before its first record until after its last marker. So
- * one that is open in the first and third round, and unknown in the second, hangs. */
+ * one that is open in the first and third round, and unknown in the second, hangs.
+ *
+ * A transaction is overdue if the coordinator knows its producer, but has not ended it in time.
+ * Either its markers cannot be written, or it hangs behind a later transaction of that producer. */
 #include "hanging.h"
 #include "topics.h"
+
+enum { HANGING_GRACE_MS = 12000 }; /* Kafka's settings look for timeouts only every ten seconds */
+
+struct hanging_live {
+    int64_t producer_id; /* first, for hanging_compare_i64() */
+    int64_t timeout_ms;  /* INT32_MAX: none (KIP-939), or an older release */
+};
 
 struct hanging_search {
     struct admin *admin;
@@ -97,29 +107,40 @@ static bool hanging_has_all_shards(const struct hanging_search *s,
     return n_shards > 0 || s->gap == NULL; /* a silent node may know of a new topic */
 }
 
-/* Drops the transactions that a coordinator knows, or may know. */
+/* Drops the transactions that a coordinator knows, or may know, and lists the overdue ones. */
 static void hanging_drop_live(struct hanging_search *s, struct hanging_txns *txns)
 {
-    struct describe_health_response *lists =
+    const struct describe_health_response *lists =
         hanging_request(s, (struct describe_health_request){ .lists_live = true });
-    if (!hanging_has_all_shards(s, lists)) {
-        s->gap = s->gap != NULL ? s->gap : "a transaction coordinator is unavailable";
-        txns->n = 0;
-    }
+    txns->overdue = admin_items(s->admin, txns->n, hanging_txn);
     for (size_t i = 0; i < s->n_nodes; i++) {
-        int64_t *live = lists[i].live_producers;
         size_t n_live = (size_t)lists[i].n_live_producers, n_kept = 0;
         if (n_live == 0) {
             continue;
         }
+        struct hanging_live *live = admin_items(s->admin, n_live, hanging_live);
+        for (int32_t k = 0; k < lists[i].n_live_producers; k++) {
+            live[k].producer_id = lists[i].live_producers[k];
+            live[k].timeout_ms =
+                k < lists[i].n_live_timeouts_ms ? lists[i].live_timeouts_ms[k] : INT32_MAX;
+        }
         qsort(live, n_live, sizeof *live, hanging_compare_i64);
         for (size_t k = 0; k < txns->n; k++) {
-            if (bsearch(&txns->items[k].open->producer_id, live, n_live, sizeof *live,
-                        hanging_compare_i64) == NULL) {
+            const struct describe_health_response_open_txn *open = txns->items[k].open;
+            const struct hanging_live *known =
+                bsearch(&open->producer_id, live, n_live, sizeof *live, hanging_compare_i64);
+            if (known == NULL) {
                 txns->items[n_kept++] = txns->items[k];
+            } else if (known->timeout_ms != INT32_MAX &&
+                       open->blocked_ms > known->timeout_ms + HANGING_GRACE_MS) {
+                txns->overdue[txns->n_overdue++] = txns->items[k];
             }
         }
         txns->n = n_kept;
+    }
+    if (!hanging_has_all_shards(s, lists)) {
+        s->gap = s->gap != NULL ? s->gap : "a transaction coordinator is unavailable";
+        txns->n = 0;
     }
 }
 
@@ -131,7 +152,10 @@ struct hanging_txns hanging_find(struct admin *admin, const int32_t *nodes, size
         hanging_drop_live(&s, &unknown);
     }
     struct hanging_txns open = unknown.n > 0 ? hanging_list_open(&s) : unknown;
-    struct hanging_txns found = { .items = open.items, .gap = s.gap };
+    struct hanging_txns found = { .items = open.items,
+                                  .overdue = unknown.overdue,
+                                  .n_overdue = unknown.n_overdue,
+                                  .gap = s.gap };
     for (size_t i = 0; i < open.n; i++) {
         if (bsearch(&open.items[i], unknown.items, unknown.n, sizeof *unknown.items,
                     hanging_compare) != NULL) {

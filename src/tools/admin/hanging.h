@@ -12,6 +12,9 @@ struct hanging_txn {
 struct hanging_txns {
     struct hanging_txn *items; /* by topic, partition and offset */
     size_t n;
+    /* These have blocked consumers beyond the timeout that the producer's coordinator knows. */
+    struct hanging_txn *overdue;
+    size_t n_overdue;
     const char *gap; /* why there may be more; NULL: there are none on these nodes */
 };
 

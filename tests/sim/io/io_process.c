@@ -8,6 +8,11 @@ uint64_t process_raise_file_limit(void)
     return MACHINE_FILES_MAX;
 }
 
+bool process_lacks_descriptors(void)
+{
+    return false;
+}
+
 const char *process_variable(const char *name)
 {
     (void)name;

@@ -23,6 +23,7 @@ enum {
     STATUS_ELECTION_MS = 3000, /* time for a starting node to find a majority */
     DISK_FULL = 95,            /* % */
     SILENT_MS = 10000,         /* after which a voter counts as missing */
+    HEARD_MS = 2000,           /* the same for a voter that cannot be reached from here */
 };
 
 enum status_state status_state_of(bool is_bad, bool is_noted)
@@ -145,6 +146,40 @@ void status_name_led(struct status *s, int32_t node)
     }
 }
 
+/* Returns true if both nodes are online, and clients get the same address for them. */
+static bool status_share_address(const struct node_view *a, const struct node_view *b)
+{
+    return a != b && !a->is_offline && !b->is_offline && a->port == b->port &&
+           text_equal(a->host, b->host);
+}
+
+/* Returns true if the node shares its address. The first such node names them all. */
+static bool status_note_shared_address(struct status *s, const struct node_view *node)
+{
+    bool is_shared = false;
+    for (const struct node_view *other = s->view.nodes; other < s->view.nodes + s->view.n_nodes;
+         other++) {
+        if (!status_share_address(node, other)) {
+            continue;
+        }
+        if (other < node) {
+            return true;
+        }
+        if (!is_shared) {
+            buf_printf(&s->what, "; nodes %d", node->id);
+        }
+        buf_printf(&s->what, ", %d", other->id);
+        is_shared = true;
+    }
+    if (is_shared) {
+        buf_printf(&s->what, " advertise the same address %.*s:%d, so clients reach only one node",
+                   TEXT_ARG(node->host), node->port);
+        buf_printf(&s->next, "%sgive each node its own advertised.listeners, and restart it",
+                   s->next.len > 0 ? "; " : "");
+    }
+    return is_shared;
+}
+
 static void status_check_nodes(struct status *s)
 {
     int64_t offline = 0, removed = 0, unreachable = 0, unfenced = 0, n_replicas = 0;
@@ -171,13 +206,17 @@ static void status_check_nodes(struct status *s)
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         const struct node_view *node = &s->view.nodes[i];
         is_noted = status_note_duty(s, node, n_replicas) || is_noted;
-        if (node->error != 0) {
+        if (status_note_shared_address(s, node)) {
+            status_find(s, PROBLEM_NODE_UNREACHABLE, node->id);
+            unreachable++;
+        } else if (node->error != 0) {
             buf_printf(&s->what, "; unreachable from here: ");
             cluster_view_put_node(node, &s->what);
             buf_printf(&s->what, ": %s", client_error_text(node->error));
             status_name_led(s, node->id);
-            buf_printf(&s->next, "%scheck whether node %d runs, and its advertised.listeners",
-                       s->next.len > 0 ? "; " : "", node->id);
+            buf_printf(&s->next, "%scheck whether node %d runs, and its advertised.listeners%s",
+                       s->next.len > 0 ? "; " : "", node->id,
+                       node->error == -ETIMEDOUT ? " and its limit on open files" : "");
             /* Without a controller, a node that has stopped is not fenced. */
             status_find(s, s->view.controller < 0 ? PROBLEM_NODE_OFFLINE : PROBLEM_NODE_UNREACHABLE,
                         node->id);
@@ -250,10 +289,13 @@ static void status_check_voters(struct status *s)
         const struct node_view *node = cluster_view_node(&s->view, v->replica_id);
         bool is_silent = v->last_fetch_timestamp >= 0 && v->replica_id != quorum->leader_id &&
                          newest - v->last_fetch_timestamp > SILENT_MS;
+        bool is_heard =
+            v->replica_id == quorum->leader_id ||
+            (v->last_fetch_timestamp >= 0 && newest - v->last_fetch_timestamp < HEARD_MS);
         lost = cluster_view_is_lost(&s->view, v) && !node->is_offline ? v->replica_id : lost;
         removed = node->is_removed ? v->replica_id : removed;
-        missing +=
-            node->is_offline || node->error != 0 || is_silent || cluster_view_is_lost(&s->view, v);
+        missing += node->is_offline || (node->error != 0 && !is_heard) || is_silent ||
+                   cluster_view_is_lost(&s->view, v);
     }
     int32_t spare = n - missing - (n / 2 + 1);
     bool is_two = n == 2 && s->view.n_nodes > 2 && s->view.level >= LEVEL_OF_VOTERS;
@@ -374,6 +416,26 @@ static void status_check_leaders(struct status *s)
     status_put(s, "offline", status_state_of(n > 0, is_past), n);
 }
 
+/* Adds the finding for the plan lower-min-isr. A change of the setting clears the eligible
+ * replicas, which a partition without a leader needs for a clean election. */
+static bool status_find_lower_min_isr(struct status *s, const struct topic *topic,
+                                      struct text setting)
+{
+    int32_t smallest = INT32_MAX;
+    for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
+        const struct metadata_response_partition *p = &topic->metadata->partitions[k];
+        if (p->leader_id < 0 || p->n_isr_nodes == 0) {
+            return false;
+        }
+        smallest = (int32_t)min_i64(smallest, p->n_isr_nodes);
+    }
+    struct finding *f = status_find(s, PROBLEM_UNDER_MIN_ISR, -1);
+    f->fact.topic = topic->metadata->name;
+    f->fact.value = arena_printf(&s->ctl->admin.arena, "min.insync.replicas=%d", smallest);
+    f->fact.basis = setting;
+    return true;
+}
+
 static void status_check_min_isr(struct status *s)
 {
     struct topics lacking = { .items = ctl_items(s->ctl, s->view.topics.n, topic) };
@@ -390,10 +452,11 @@ static void status_check_min_isr(struct status *s)
         }
     }
     const struct text *settings = topics_setting(&s->ctl->admin, &lacking, "min.insync.replicas");
+    bool may_lower = false;
     buf_printf(&s->what, "writes with acks=all are refused");
     for (size_t i = 0; settings != NULL && i < lacking.n; i++) {
         const struct topic *topic = &lacking.items[i];
-        int64_t wanted = 1;
+        int64_t wanted = 1, n_before = n;
         text_to_i64(settings[i], &wanted);
         for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
             const struct metadata_response_partition *p = &topic->metadata->partitions[k];
@@ -401,12 +464,17 @@ static void status_check_min_isr(struct status *s)
                 status_name(s, n++, topic, p);
             }
         }
+        if (n_before == 0 && n > 0) {
+            status_find(s, PROBLEM_UNDER_REPLICATED, -1);
+        }
+        may_lower |= n > n_before && status_find_lower_min_isr(s, topic, settings[i]);
     }
     if (n == 0) {
         buf_clear(&s->what);
         buf_printf(&s->what, "no partition");
-    } else {
-        status_find(s, PROBLEM_UNDER_REPLICATED, -1);
+    } else if (may_lower && s->view.controller >= 0) {
+        buf_printf(&s->next, "if writes cannot wait for the missing replicas, " PROBLEM_PLAN(
+                                 "lower-min-isr"));
     }
     status_put(s, "under-min-isr", n > 0 ? STATUS_BAD : STATUS_OK, n);
 }

@@ -54,7 +54,7 @@ void status_refresh_reports(struct status *s);
 /* Adds the rows of the collected reports. */
 void status_check_warnings(struct status *s);
 
-/* Adds a row if a transaction hangs. It needs the reports. */
+/* Adds a row if a transaction hangs, or is overdue. It needs the reports. */
 void status_check_transactions(struct status *s);
 
 /* Adds a row if a committed offset is beyond the end of its partition. The ends must have been read

@@ -6,6 +6,43 @@
 #include <chronik/meta/mirror.h>
 #include <errno.h>
 
+/* Names the transactions in `what`, and adds a finding for each. */
+static void status_find_transactions(struct status *s, enum problem problem, const char *kind,
+                                     const struct hanging_txn *txns, size_t n, const char *remedy)
+{
+    if (n == 0) {
+        return;
+    }
+    buf_printf(&s->what, "%stransactions that %s block read_committed consumers",
+               s->what.len > 0 ? "; " : "", kind);
+    buf_printf(&s->next, "%s%s", s->next.len > 0 ? "; " : "", remedy);
+    for (size_t i = 0; i < n && i <= STATUS_NAMED_MAX; i++) {
+        const struct describe_health_response_open_txn *open = txns[i].open;
+        buf_printf(&s->what, i > 0 ? ", " : ": ");
+        if (i == STATUS_NAMED_MAX) {
+            buf_printf(&s->what, "…");
+        } else if (open->topic.len == 0) {
+            buf_printf(&s->what, "a hidden topic");
+        } else {
+            buf_printf(&s->what, "%.*s-%d at offset %lld", TEXT_ARG(open->topic), open->partition,
+                       (long long)open->first_offset);
+        }
+        if (i < STATUS_NAMED_MAX && problem == PROBLEM_TRANSACTION_OVERDUE) {
+            buf_printf(&s->what, " (producer %lld)", (long long)open->producer_id);
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct finding *f = status_find(s, problem, -1);
+        f->txn = &txns[i];
+        f->advice = text_of(remedy);
+        f->fact.topic = f->txn->open->topic;
+        f->fact.partition = f->txn->open->partition;
+        f->fact.first = f->txn->open->first_offset;
+        f->fact.value = arena_printf(&s->ctl->admin.arena, "producer %lld",
+                                     (long long)f->txn->open->producer_id);
+    }
+}
+
 void status_check_transactions(struct status *s)
 {
     int32_t *nodes = arena_zalloc_array(&s->ctl->admin.arena, s->view.n_nodes, sizeof *nodes);
@@ -16,33 +53,16 @@ void status_check_transactions(struct status *s)
         }
     }
     struct hanging_txns found = hanging_find(&s->ctl->admin, nodes, n_nodes);
-    if (found.n == 0) {
-        return;
+    status_find_transactions(s, PROBLEM_TRANSACTION_HANGING, "no coordinator knows", found.items,
+                             found.n, PROBLEM_PLAN("abort-transactions"));
+    status_find_transactions(
+        s, PROBLEM_TRANSACTION_OVERDUE, "have outlasted their timeouts", found.overdue,
+        found.n_overdue,
+        "solve the other problems first; then find the producer's id in "
+        "chronikctl transaction list, and run: chronikctl transaction abort ID");
+    if (found.n + found.n_overdue > 0) {
+        status_put(s, "transactions", STATUS_BAD, (int64_t)(found.n + found.n_overdue));
     }
-    buf_printf(&s->what, "transactions that no coordinator knows block read_committed consumers");
-    for (size_t i = 0; i < found.n && i <= STATUS_NAMED_MAX; i++) {
-        const struct describe_health_response_open_txn *open = found.items[i].open;
-        buf_printf(&s->what, i > 0 ? ", " : ": ");
-        if (i == STATUS_NAMED_MAX) {
-            buf_printf(&s->what, "…");
-        } else if (open->topic.len == 0) {
-            buf_printf(&s->what, "a hidden topic");
-        } else {
-            buf_printf(&s->what, "%.*s-%d at offset %lld", TEXT_ARG(open->topic), open->partition,
-                       (long long)open->first_offset);
-        }
-    }
-    for (size_t i = 0; i < found.n; i++) {
-        struct finding *f = status_find(s, PROBLEM_TRANSACTION_HANGING, -1);
-        f->txn = &found.items[i];
-        f->fact.topic = f->txn->open->topic;
-        f->fact.partition = f->txn->open->partition;
-        f->fact.first = f->txn->open->first_offset;
-        f->fact.value = arena_printf(&s->ctl->admin.arena, "producer %lld",
-                                     (long long)f->txn->open->producer_id);
-    }
-    buf_printf(&s->next, PROBLEM_PLAN("abort-transactions"));
-    status_put(s, "transactions", STATUS_BAD, (int64_t)found.n);
 }
 
 /* Returns true unless the topic is known to have no running mirror, whose offsets may arrive before

@@ -188,6 +188,10 @@ void run_group_delete(struct ctl *ctl)
     }
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
+        if (group->error != KAFKA_NONE) {
+            ctl_refused(ctl, "group", group->id, group->error, TEXT_NULL);
+            continue;
+        }
         if (group_is_missing(group)) { /* the others go all the same */
             if (!args_has(&ctl->args, FLAG_IF_EXISTS)) {
                 ctl_refused(ctl, "group", group->id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);

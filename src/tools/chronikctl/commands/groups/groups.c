@@ -4,6 +4,16 @@
 #include "tools/chronikctl/commands/settings.h"
 #include "tools/shell/units.h"
 
+/* Returns true after reporting that the group's members and offsets are unknown. */
+static bool groups_refuse_unavailable(struct ctl *ctl, const struct group *group)
+{
+    if (group->error != KAFKA_NONE) {
+        ctl_refused(ctl, "group", group->id, group->error,
+                    text_of("its coordinator is unavailable; see chronikctl status"));
+    }
+    return group->error != KAFKA_NONE;
+}
+
 /* ---- list -------------------------------------------------------------------------------------*/
 
 /* Returns true if a row with this lag is shown. With --lag-above such a row also sets the exit
@@ -28,6 +38,7 @@ void run_group_list(struct ctl *ctl)
         return;
     }
     groups_list(&ctl->admin, topics.metadata, &groups); /* of the brokers that respond */
+    groups_check_coordinators(&ctl->admin, topics.metadata);
     size_t n = 0;
     for (size_t i = 0; i < groups.n; i++) {
         groups.items[n] = groups.items[i];
@@ -38,7 +49,7 @@ void run_group_list(struct ctl *ctl)
     groups_measure(&ctl->admin, &topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
-        int64_t lag = group_lag(&topics, group);
+        int64_t lag = groups_refuse_unavailable(ctl, group) ? -1 : group_lag(&topics, group);
         if (!groups_lag_counts(ctl, lag)) {
             continue;
         }
@@ -97,7 +108,8 @@ static void groups_note_rebalance(struct ctl *ctl, const struct group *group)
     buf_release(&age);
 }
 
-/* Reads the named groups with their lag. Those that do not exist are reported, and left out. */
+/* Reads the named groups with their lag. Missing and unavailable groups are reported, and left
+ * out. */
 static bool groups_read_named(struct ctl *ctl, struct topics *topics, struct groups *groups)
 {
     size_t n = 0;
@@ -109,6 +121,9 @@ static bool groups_read_named(struct ctl *ctl, struct topics *topics, struct gro
     groups_read(&ctl->admin, topics, groups);
     groups_measure(&ctl->admin, topics, groups);
     for (size_t i = 0; i < groups->n; i++) {
+        if (groups_refuse_unavailable(ctl, &groups->items[i])) {
+            continue;
+        }
         if (group_is_missing(&groups->items[i])) {
             ctl_refused(ctl, "group", groups->items[i].id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
         } else {

@@ -74,6 +74,9 @@ static const char *advise_topic(const struct mirror_view *view,
             buf_printf(out, "; if the source is gone for good: ");
             verb = "failover";
         }
+    } else if (progress->is_blocked) {
+        buf_printf(out, "it " MIRROR_BLOCKED_TEXT "; a promotion aborts that transaction: ");
+        verb = "promote";
     } else if (progress->is_stale) {
         state = "stale";
         buf_printf(out, "it " MIRROR_STALE_TEXT ": copy it anew, or promote it "
@@ -118,7 +121,7 @@ bool mirror_put_topics(const struct mirror_view *view)
         output_number(output, progress.late);
         output_text(output, text_part((char *)next.data, next.len));
         is_well &= progress.fault == MIRROR_FAULT_NONE && progress.late == 0 &&
-                   !progress.is_rewound && !progress.is_stale;
+                   !progress.is_rewound && !progress.is_stale && !progress.is_blocked;
         if (progress.skipped > 0) {
             ctl_note(view->ctl, "%.*s: the source deleted %lld offsets before they were copied",
                      TEXT_ARG(topic->name), (long long)progress.skipped);

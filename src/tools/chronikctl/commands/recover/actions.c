@@ -108,6 +108,11 @@ static void action_elect(struct ctl *ctl, const struct recovery_step *step)
     }
 }
 
+static void action_lower_min_isr(struct ctl *ctl, const struct recovery_step *step)
+{
+    ACTION_ALTER(ctl, step, ACTION_WORD(ctl, "--setting=%.*s", TEXT_ARG(step->finding.fact.value)));
+}
+
 static void action_repair(struct ctl *ctl, const struct recovery_step *step)
 {
     partition_repair_apply(ctl, step->data);

@@ -61,9 +61,9 @@ static size_t copies_read_page(struct recovery *r, int32_t node, size_t from)
         struct replica_copy *copy = &r->copies[from];
         if (copy->node == node && copy->state == REPLICA_COPY_UNKNOWN) {
             asked[request.n_replicas] = copy;
-            request.replicas[request.n_replicas++] =
-                (struct describe_health_request_replica){ .topic = copy->log.topic,
-                                                          .partition = copy->log.partition };
+            request.replicas[request.n_replicas++] = (struct describe_health_request_replica){
+                .topic = copy->log.topic, .partition = copy->log.partition, .trim_before = -1
+            };
         }
     }
     int32_t n_asked = request.n_replicas;

@@ -19,6 +19,7 @@ static const struct {
     [PROBLEM_VOTER_MISSING] = { ACTION_WAIT, ACTION_NONE },
     [PROBLEM_PARTITION_OFFLINE] = { ACTION_NONE, ACTION_ELECT },
     [PROBLEM_UNDER_REPLICATED] = { ACTION_WAIT, ACTION_NONE },
+    [PROBLEM_UNDER_MIN_ISR] = { ACTION_NONE, ACTION_LOWER_MIN_ISR },
     [PROBLEM_TOO_FEW_REPLICAS] = { ACTION_ADD_REPLICAS, ACTION_NONE },
     [PROBLEM_THROTTLE_FORGOTTEN] = { ACTION_REMOVE_THROTTLE, ACTION_NONE },
     [PROBLEM_DISK_FULL] = { ACTION_FREE_SPACE, ACTION_NONE },
@@ -286,6 +287,19 @@ static void recover_plan_topic(struct recovery *r, enum action action, const str
     recover_add_topic(r, action, f);
 }
 
+/* Each topic gets a step, because internal topics do not follow the cluster's default. The basis
+ * of the fact is the current value. */
+static void recover_plan_min_isr(struct recovery *r, enum action action, const struct finding *f)
+{
+    struct text what = arena_printf(&r->ctl->admin.arena,
+                                    "no record now, but new records have fewer copies until you "
+                                    "set min.insync.replicas=%.*s again",
+                                    TEXT_ARG(f->fact.basis));
+    if (recover_add_topic(r, action, f)) {
+        recovery_add_loss(r, recovery_plan_of(r, action), recover_loss(f, -1, -1, what.data));
+    }
+}
+
 /* An offline node may keep a more complete copy, and a full disk has no space for another copy. */
 static void recover_plan_restore(struct recovery *r, enum action action, const struct finding *f)
 {
@@ -419,6 +433,7 @@ static const struct {
     [ACTION_ACCEPT_BUCKET] = { recover_plan_accept, false },
     [ACTION_REPLACE_CLUSTER] = { recover_plan_accept, false },
     [ACTION_ELECT] = { recover_plan_election, true },
+    [ACTION_LOWER_MIN_ISR] = { recover_plan_min_isr, true },
     [ACTION_REPAIR] = { recover_plan_repair, true },
     [ACTION_ABORT_TRANSACTIONS] = { recover_plan_abort, true },
     [ACTION_TRIM] = { recover_plan_trim, true },

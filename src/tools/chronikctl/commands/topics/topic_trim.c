@@ -4,6 +4,8 @@
 #include "tools/chronikctl/cli/position.h"
 #include "tools/admin/requests.h"
 
+#include <chronik/meta/acl.h>
+
 /* Where to, of one partition: the last --before that is about it. "3=123" is about partition 3, and
  * others about all. Returns false if none is. */
 static bool trim_read_target(const struct ctl *ctl, int32_t partition, struct seek_target *ret_to)
@@ -96,8 +98,58 @@ static void trim_send(struct ctl *ctl, const struct topics *topics, const struct
     }
 }
 
+/* Asks a node about the partitions that it leads, from item `from` on. Returns where the next
+ * request begins. Apache Kafka and older releases do not tell the bytes. */
+static size_t trim_measure_page(struct ctl *ctl, const struct seek *seek, int32_t node, size_t from,
+                                int64_t *freed)
+{
+    enum { PER_REQUEST = 1000 }; /* a node describes no more */
+    size_t asked[PER_REQUEST];
+    struct describe_health_request request = {
+        .replicas = ctl_items(ctl, PER_REQUEST, describe_health_request_replica),
+    };
+    for (; from < seek->n && request.n_replicas < PER_REQUEST; from++) {
+        const struct seek_item *item = &seek->items[from];
+        if (item->topic->metadata->partitions[item->partition].leader_id == node) {
+            asked[request.n_replicas] = from;
+            request.replicas[request.n_replicas++] = (struct describe_health_request_replica){
+                .topic = text_of(item->topic->name),
+                .partition = item->partition,
+                .trim_before = item->then,
+            };
+        }
+    }
+    int32_t n_asked = request.n_replicas;
+    if (n_asked == 0) {
+        return from;
+    }
+    const struct describe_health_response *response =
+        admin_try(&ctl->admin, admin_begin(&ctl->admin, &wire_describe_health, 0, node, &request));
+    for (int32_t i = 0; response != NULL && i < response->n_copies && i < n_asked; i++) {
+        freed[asked[i]] = response->copies[i].trimmed_bytes;
+    }
+    return from;
+}
+
+/* Returns the bytes that each item frees; -1: unknown. */
+static const int64_t *trim_measure(struct ctl *ctl, const struct topics *topics,
+                                   const struct seek *seek)
+{
+    int64_t *freed = arena_alloc_array(&ctl->admin.arena, seek->n, sizeof *freed);
+    for (size_t i = 0; i < seek->n; i++) {
+        freed[i] = -1;
+    }
+    for (int32_t i = 0; i < topics->metadata->n_brokers && !admin_lacks(&ctl->admin, ACL_DESCRIBE);
+         i++) {
+        for (size_t at = 0; at < seek->n;) {
+            at = trim_measure_page(ctl, seek, topics->metadata->brokers[i].node_id, at, freed);
+        }
+    }
+    return freed;
+}
+
 /* Adds a row for each partition, or with `only_done` for each that was trimmed. */
-static void trim_put(struct ctl *ctl, const struct seek *seek, bool only_done)
+static void trim_put(struct ctl *ctl, const struct seek *seek, const int64_t *freed, bool only_done)
 {
     for (size_t i = 0; i < seek->n; i++) {
         const struct seek_item *item = &seek->items[i];
@@ -109,6 +161,7 @@ static void trim_put(struct ctl *ctl, const struct seek *seek, bool only_done)
         output_number(&ctl->output, item->now);
         output_number(&ctl->output, item->then);
         output_number(&ctl->output, item->then < 0 ? -1 : item->then - item->now);
+        output_number(&ctl->output, freed[i]);
     }
 }
 
@@ -136,15 +189,16 @@ void run_topic_trim(struct ctl *ctl)
     for (size_t i = 0; i < seek.n; i++) {
         seek.items[i].now = seek.items[i].topic->stats[seek.items[i].partition].start;
     }
+    const int64_t *freed = trim_measure(ctl, &topics, &seek);
     if (!ctl_is_confirmed(ctl)) {
-        trim_put(ctl, &seek, false);
+        trim_put(ctl, &seek, freed, false);
     }
     if (seek.n > 0 && ctl_confirm(ctl, "delete these records")) {
         for (int32_t i = 0; i < topics.metadata->n_brokers; i++) {
             trim_send(ctl, &topics, &seek, topics.metadata->brokers[i].node_id);
         }
         if (ctl_is_confirmed(ctl)) {
-            trim_put(ctl, &seek, true);
+            trim_put(ctl, &seek, freed, true);
         }
     }
 }
