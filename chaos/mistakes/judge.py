@@ -12,7 +12,8 @@ from dataclasses import dataclass, field
 from .reports import Loss, Plan, Problem
 
 # These problems name topics without saying that records cannot be read.
-UNRELATED = ("too-few-replicas", "throttle-forgotten", "under-replicated", "offset-beyond-end")
+UNRELATED = ("too-few-replicas", "throttle-forgotten", "under-replicated", "under-min-isr",
+             "offset-beyond-end", "transaction-overdue")
 OF_WHOLE_NODE = ("node-offline", "node-unreachable", "node-fenced")
 OF_WHOLE_BUCKET = ("bucket-unset", "bucket-unusable", "bucket-older", "bucket-newer",
                    "bucket-foreign", "bucket-taken", "bucket-contested", "cluster-moved",
@@ -142,11 +143,13 @@ def check_records(ledger: Ledger, seen: Observation) -> Violation | None:
 
 
 def check_cure(ledger: Ledger, seen: Observation) -> Violation | None:
-    """Applies when no plan is left to follow."""
+    """Applies when no plan is left to follow. A stray log that a restore leaves behind keeps the
+    cluster unhealthy until a person drops it, so here only the ledger judges its records."""
     if seen.refusals:
         return Violation("rule 2, a node does not serve",
                          "node %d: %s" % min(seen.refusals.items()))
-    if not seen.is_healthy:
+    faults = {problem.id for problem in seen.problems if problem.state == "bad"}
+    if not seen.is_healthy and faults != {"records-kept"}:
         return Violation("rule 2, not healthy", " | ".join(dict.fromkeys(
             str(problem) for problem in seen.problems if problem.state == "bad")))
     if missing := ledger.missing(seen):

@@ -53,7 +53,7 @@ def meets_precondition(cluster: Cluster, plan: Plan, seen: Observation) -> bool:
         return seen.is_serving
     if plan.action == "add-replicas":  # single replicas are deliberate
         return any(one.id == "too-few-replicas" and one.state == "bad" for one in seen.problems)
-    return plan.action != "remove-node"  # no step takes a machine away for good
+    return plan.action not in ("remove-node", "lower-min-isr")  # no step takes a machine for good
 
 
 def check_trim(cluster: Cluster, plan: Plan, seen: Observation) -> None:

@@ -42,11 +42,12 @@ def records(case, topic, *flags):
                   ctl(case, "consume", topic, "--offset", "earliest", "--until", "latest", *flags))
 
 
-def run_remedy(case):
+def run_remedy(case, state="note"):
+    """A stray log is a fault if the node knows that its records were committed."""
     row, *_ = wait_until(lambda: [row for row in ctl(case, "status", code=None)
                                   if row["check"] == "strays"],
                          20, "status names the stray logs", pause=0.2)
-    expect_equal(row["state"], "note")
+    expect_equal(row["state"], state)
     ctl(case, *shlex.split(row["next"].partition(": chronikctl ")[2]))
 
 
@@ -199,7 +200,7 @@ def a_shorter_duplicate_with_another_history_is_kept(case):
     node.start()
     wait_until(lambda: list(pathlib.Path(case.dir("d")).glob("t-%d.*-stray" % partition)), 10,
                "the old log is kept")
-    run_remedy(case)
+    run_remedy(case, "bad")
     expect_equal(case.cluster.values("t-restored", partition), [b"first"])
     case.expect_values([b"new", b"new"], [partition])
 
@@ -256,7 +257,7 @@ def a_moved_log_that_lacks_the_last_records_is_kept(case):
     os.rename(case.work + name, case.dir("c") + name)
     node.start()
     expect_equal("damaged:" in node.output(), True)
-    run_remedy(case)
+    run_remedy(case, "bad")
     expect_equal(case.cluster.values("t-restored", partition), [b"first"])
 
 
@@ -269,7 +270,7 @@ def a_partial_copy_is_kept_when_the_disk_of_an_only_replica_fails(case):
     expect_equal(case.move(partition, "c"), 0)
     wait_until(pathlib.Path(case.dir("c"), "t-%d" % partition).exists, 20, "the copy has begun")
     case.break_dir("b")
-    run_remedy(case)
+    run_remedy(case, "bad")
     expect_equal(case.cluster.values("t-restored", partition)[0], b"first")
 
 

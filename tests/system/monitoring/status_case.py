@@ -133,14 +133,15 @@ def ask_coordinator(cluster, key, name, body, error_at=4):
     return wait_until(ask, 60, "a coordinator agrees", pause=0.1)
 
 
-def open_transaction(cluster, name):
-    """Writes the name to t-0 on node 1. Returns the producer's id and epoch, packed."""
-    producer = ask_coordinator(cluster, 22, name, struct.pack(">i", 600000))[6:16]
-    partitions = struct.pack(">i", 1) + wire.string("t") + struct.pack(">ii", 1, 0)
+def open_transaction(cluster, name, topic="t", timeout_ms=600000):
+    """Writes the name to partition 0 on node 1. Returns the producer's id and epoch, packed."""
+    producer = ask_coordinator(cluster, 22, name, struct.pack(">i", timeout_ms))[6:16]
+    partitions = struct.pack(">i", 1) + wire.string(topic) + struct.pack(">ii", 1, 0)
     ask_coordinator(cluster, 24, name, producer + partitions, error_at=-2)
     batch = wire.batch(name.encode(), producer=(*struct.unpack(">qh", producer), 0), in_txn=True)
     with cluster.connect(1) as connection:
-        wait_until(lambda: wire.produce(connection, "t", 0, batch, txn=name)[0] == 0, 60, "a write")
+        wait_until(lambda: wire.produce(connection, topic, 0, batch, txn=name)[0] == 0, 60,
+                   "a write")
     return producer
 
 
