@@ -30,6 +30,7 @@ ARRIVAL_S = 0.7  # the mean time between two short-lived producers
 OPEN_MAX = 40  # no short-lived producer is added while so many producers are open
 TICK_S = 0.05
 RECOVERY_S = 90  # longer than every library's request timeout and reconnection backoff together
+ID_DIGITS = 16
 RELAYED = 2  # RECORDS_RELAYED of chaos_load.h
 
 
@@ -51,6 +52,9 @@ class Relay:
             error.startswith("OUT_OF_ORDER_SEQUENCE_NUMBER")
 
 
+new_process = itertools.count(FIRST_PROCESS).__next__
+
+
 @dataclass(eq=False)
 class Producer:
     relay: Relay
@@ -59,7 +63,7 @@ class Producer:
     n_left: float  # the number of records still to send
     age_ms: int = 0
     is_bulk: bool = False  # sends only large records, without pauses
-    process: int = field(default_factory=itertools.count(FIRST_PROCESS).__next__)
+    process: int = field(default_factory=new_process)
     n_sent: int = 0
     n_reported: int = 0
     last_offset: int = -1
@@ -72,6 +76,13 @@ class Record:
     producer: Producer
     partition: int
     value: int | None  # in the history; None for a filler, which compaction may remove
+    sent: float = field(default_factory=time.monotonic)
+
+
+def value_of(name: bytes) -> int:
+    """The history's value for the id of a record, which is that of record_id_pack()."""
+    packed = int(name, 16)
+    return ((packed >> 52) * 128 + (packed >> 44) % 128) * 10**9 + packed % (1 << 31)
 
 
 def wait_for_drain(count: Callable[[], int], stall_s: float, describe: Callable[[], str]) -> None:
@@ -116,7 +127,7 @@ class Applications(Load):
 
     # ---- sending ---------------------------------------------------------------------------------
 
-    def produce(self, commands: Mapping[str, Command], inside: Sequence[str]) -> None:
+    def start_relays(self, commands: Mapping[str, Command], inside: Sequence[str]) -> None:
         """Linux shares the processors between sessions, so a relay needs its own session to keep
         up with the nodes on a busy machine. A relay exits when its input ends."""
         for library, command in commands.items():
@@ -133,10 +144,16 @@ class Applications(Load):
             self.check_running()
             return all(relay.name for relay in self.relays)
         wait_until(are_ready, 30, "the clients start")
+
+    def produce(self) -> None:
         self.producers = [Producer(*kind, range(self.partitions), float("inf"), age_ms)
                           for kind in self.kinds for age_ms in (0, OLD_MS)]
         self.sender.start()
-        wait_until(lambda: are_ready() and self.has_started(), 30, "every client delivers", 0.1)
+
+        def all_deliver() -> bool:
+            self.check_running()
+            return self.has_started()
+        wait_until(all_deliver, 30, "every client delivers", 0.1)
 
     def has_started(self) -> bool:
         return all(relay.name in self.acknowledged for relay in self.relays)
@@ -155,17 +172,36 @@ class Applications(Load):
                 self.producers.append(Producer(
                     *draw.choice(self.kinds), [draw.randrange(self.partitions)], draw.randint(1, 6),
                     draw.choice((0, OLD_MS))))
-            for producer in list(self.producers):
-                if producer.has_failed and producer.n_left > 0:
-                    self.producers.append(Producer(
-                        producer.relay, producer.idempotent, producer.partitions, producer.n_left,
-                        producer.age_ms))
-                    producer.n_left = 0
-                if producer.n_left > 0 and producer.due <= time.monotonic():
-                    self._send(producer)
-                elif producer.n_left == 0 and producer.n_reported == producer.n_sent:
-                    producer.relay.write(b"close %d\n" % producer.process)
-                    self.producers.remove(producer)
+            self._send_due()
+
+    def _send_due(self) -> None:
+        for producer in list(self.producers):
+            if producer.has_failed and producer.n_left > 0:
+                self.producers.append(Producer(
+                    producer.relay, producer.idempotent, producer.partitions, producer.n_left,
+                    producer.age_ms))
+                producer.n_left = 0
+            if producer.n_left > 0 and producer.due <= time.monotonic():
+                self._send(producer)
+            elif producer.n_left == 0 and producer.n_reported == producer.n_sent:
+                producer.relay.write(b"close %d\n" % producer.process)
+                self.producers.remove(producer)
+
+    def _draw_record(self, producer: Producer) -> tuple[int, int, float]:
+        """Returns the partition and size of the producer's next record, and the pause after it."""
+        draw = self.random
+        partition = draw.choice(producer.partitions)
+        if producer.is_bulk:
+            return partition, LARGE_BYTES, 0
+        size = draw.randrange(LARGE_BYTES if draw.random() < LARGE_SHARE else 300)
+        return partition, size, draw.uniform(0, 2 * PAUSE_S)
+
+    def _make_value(self, process: int, partition: int, n: int, size: int) -> bytes:
+        """The value begins with the id of record_id_pack(), and kinds_check() verifies it."""
+        name = b"%016x" % (process // 128 << 52 | process % 128 << 44 | partition << 31 | n)
+        start = self.random.randrange(len(self.noise) - size)
+        body = name + self.noise[start:start + size]
+        return b"%s%08x" % (body, zlib.crc32(body))
 
     def _send(self, producer: Producer) -> None:
         draw, process, n = self.random, producer.process, producer.n_sent
@@ -175,24 +211,20 @@ class Applications(Load):
                 "library": producer.relay.name, "age_ms": producer.age_ms})
             producer.relay.write(b"open %d %s\n" % (process,
                                                     b"true" if producer.idempotent else b"false"))
-        partition = draw.choice(producer.partitions)
-        size = (LARGE_BYTES if producer.is_bulk else
-                draw.randrange(LARGE_BYTES if draw.random() < LARGE_SHARE else 300))
-        # The id is that of record_id_pack(), and kinds_check() verifies the value.
-        name = b"%016x" % (process // 128 << 52 | process % 128 << 44 | partition << 31 | n)
-        start = draw.randrange(len(self.noise) - size)
-        body = name + self.noise[start:start + size]
+        partition, size, pause_s = self._draw_record(producer)
+        value = self._make_value(process, partition, n, size)
+        name = value[:ID_DIGITS]
         is_filler = self.is_compacted and not producer.is_bulk and draw.random() < FILLER_SHARE
-        record = Record(producer, partition, None if is_filler else process * 10**9 + n)
+        record = Record(producer, partition, None if is_filler else value_of(name))
         if not is_filler:
             self._note(process, "invoke", "send", [["send", partition, record.value]])
         self.pending[name] = record
         producer.n_sent += 1
         producer.n_left -= 1
-        producer.due = 0 if producer.is_bulk else time.monotonic() + draw.uniform(0, 2 * PAUSE_S)
-        producer.relay.write(b"send %d %d %d %s %s%08x\n" % (
+        producer.due = time.monotonic() + pause_s
+        producer.relay.write(b"send %d %d %d %s %s\n" % (
             process, partition, time.time() * 1000 - producer.age_ms,
-            b"filler" if is_filler else name, body, zlib.crc32(body)))
+            b"filler" if is_filler else name, value))
 
     # ---- delivery reports ------------------------------------------------------------------------
 
@@ -201,14 +233,16 @@ class Applications(Load):
         try:
             relay.name = relay.process.stdout.readline().decode().removeprefix("ready ").strip()
             for line in relay.process.stdout:
-                outcome, name, rest = line.split(b" ", 2)
-                if outcome == b"ok":
-                    self._note_delivery(self.pending[name], int(rest))
-                else:
-                    self._note_error(self.pending[name], rest.decode().strip())
-                self.pending.pop(name).producer.n_reported += 1
+                self._take_report(relay, *line.strip().split(b" ", 2))
         finally:
             relay.process.kill()  # check_running() reports it
+
+    def _take_report(self, relay: Relay, outcome: bytes, name: bytes, rest: bytes = b"") -> None:
+        if outcome == b"ok":
+            self._note_delivery(self.pending[name], int(rest))
+        else:
+            self._note_error(self.pending[name], rest.decode())
+        self.pending.pop(name).producer.n_reported += 1
 
     def _note_delivery(self, record: Record, offset: int) -> None:
         producer = record.producer

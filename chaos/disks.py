@@ -151,6 +151,7 @@ class SlowDisk(DiskFault):
     """Writes get through in the gaps between pauses of some ten milliseconds."""
 
     name = "slow-disk"
+    pause_s = (0.01, 0.1)  # the range of the pauses
 
     def inflict(self) -> None:
         self.over = threading.Event()
@@ -164,7 +165,7 @@ class SlowDisk(DiskFault):
             for disk in self.disks():
                 disk.freeze()
             self.pauses += 1
-            time.sleep(self.stage.random.uniform(0.01, 0.1))
+            time.sleep(self.stage.random.uniform(*self.pause_s))
             for disk in self.disks():
                 disk.thaw()
             over = self.over.wait(0.005)

@@ -30,6 +30,11 @@ class Fault:
         is_one = len(self.hit) == 1 and self.stage.options.directories > 1
         return ", ".join(map(str, self.nodes)) + ("; disk %d" % (self.hit[0] + 1) if is_one else "")
 
+    def cuts_clients(self) -> bool:
+        """Returns true if the fault hits the links of all clients, which may then wait for a
+        healthy cluster."""
+        return False
+
     def inflict(self) -> None:
         raise NotImplementedError
 

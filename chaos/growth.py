@@ -4,6 +4,7 @@ got used to the change."""
 
 from argparse import Namespace
 
+import health
 import nemesis
 import wire
 from broker import Failed, wait_until
@@ -114,9 +115,10 @@ def run(options: Namespace, rounds: list[Round]) -> str:
         load.start(**LOAD)
         load.join(stage.groups[0], 3, "range", session_ms=2000)
         load.wait_for_progress()
-        for number, wanted in enumerate((2, 3, 4, 5, MOST, 6, 5, 4, FEWEST), 1):
-            rounds.append(Change(stage, number, wanted))
-            rounds[-1].run(stage, load)
+        with health.checking(stage, load):
+            for number, wanted in enumerate((2, 3, 4, 5, MOST, 6, 5, 4, FEWEST), 1):
+                rounds.append(Change(stage, number, wanted))
+                rounds[-1].run(stage, load)
         load.finish()
         summary = judge(load)
         stop_all(stage.cluster)

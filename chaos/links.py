@@ -69,6 +69,9 @@ class LinkFault(Fault):
         side = self.others[0] if self.side == "peer" else self.side
         return ("%d %s %s, %s" % (self.node, self.arrow, side, self.detail)).rstrip(", ")
 
+    def cuts_clients(self) -> bool:
+        return NEAR in self.others
+
     def heal(self) -> None:
         self.undo.close()
 

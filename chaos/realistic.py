@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 
+import health
 import links
 import nemesis
 import relays
@@ -66,7 +67,8 @@ def start_load(stage: Stage, commands: dict[str, relays.Command]) -> Application
     stage.callback(load.kill_producers)
     load.create_topic(stage.replicas, **(COMPACTED if is_compacted else {}))
     stage.cluster.wait_for_isr(stage.topic, stage.replicas)
-    load.produce(commands, stage.network.inside(NEAR))
+    load.start_relays(commands, stage.network.inside(NEAR))
+    load.produce()
     load.start(idempotent=0, consumers=1, inside=stage.network.inside(NEAR))
     print("seed %s: %s topic; %s" % (options.seed, "a compacted" if is_compacted else "an ordinary",
                                      ", ".join(relay.name for relay in load.relays)), flush=True)
@@ -82,7 +84,7 @@ def run_seed(options: argparse.Namespace, commands: dict[str, relays.Command],
         stage.cluster.start()
         load = start_load(stage, commands)
         try:
-            with watch.watching(stage.cluster, rules, options.work):
+            with health.checking(stage, load), watch.watching(stage.cluster, rules, options.work):
                 while len(done) < (options.rounds or ROUNDS) and not rules.violations:
                     links.restore_leaders(stage)
                     rules.begin_round()

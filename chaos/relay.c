@@ -1,11 +1,13 @@
-/* The command `relay`: librdkafka producers with default settings that take their records from the
- * standard input and print their delivery reports. chaos/relays.py describes the commands.
+/* The command `relay`: librdkafka clients with default settings that take their commands from the
+ * standard input and print the results. chaos/relays.py describes the commands.
  *
  * If librdkafka learns that a leader has returned while it still moves the partition to the interim
  * leader, it completes that move, and takes the interim leader for a preferred read replica from
  * then on. Its debug log shows this state. The relay then fails the producer's records with
  * STUCK_ON_FOLLOWER, so that the test can tell this defect from a deadlock of the cluster. */
 #include "chaos_load.h"
+
+#include <chronik/base/text.h>
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -15,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { STUCK_S = 10 };
+enum { STUCK_S = 10, COMMIT_MS = 300 };
 
 struct relay_producer {
     rd_kafka_t *rk;
@@ -24,6 +26,23 @@ struct relay_producer {
         misrouted_s; /* since when the client has ignored a leader that it knows; 0: it has not */
     atomic_bool closed;
 };
+
+/* A consumer, a member of a group, or a transactional producer. */
+struct relay_client {
+    const struct options *options;
+    struct relay_client *next;
+    size_t number;
+    rd_kafka_t *rk;
+    bool is_member;
+    char *command; /* the arguments of the running transaction, which its thread frees */
+};
+
+static void relay_spawn(void *(*run)(void *arg), void *arg)
+{
+    pthread_t thread;
+    check(pthread_create(&thread, NULL, run, arg) == 0);
+    pthread_detach(thread);
+}
 
 /* A fatal error is reported in place of the errors that it causes. */
 static void relay_print_error(rd_kafka_t *rk, const char *value, rd_kafka_resp_err_t code)
@@ -99,12 +118,10 @@ static struct relay_producer *relay_open(const struct options *o, const char *id
         { 0 },
     };
     struct relay_producer *p = mem_zalloc(sizeof *p);
-    pthread_t thread;
     p->rk = kafka_client_new(RD_KAFKA_PRODUCER, o->bootstrap, settings, NULL, relay_delivered);
     p->log = rd_kafka_queue_new(p->rk);
     check(rd_kafka_set_log_queue(p->rk, p->log) == RD_KAFKA_RESP_ERR_NO_ERROR);
-    check(pthread_create(&thread, NULL, relay_poll, p) == 0);
-    pthread_detach(thread);
+    relay_spawn(relay_poll, p);
     return p;
 }
 
@@ -136,9 +153,120 @@ static void relay_send(const struct options *o, struct relay_producer *p, char *
     }
 }
 
+static int64_t relay_now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static void *relay_read(void *arg)
+{
+    const struct relay_client *c = arg;
+    int64_t due_ms = 0;
+    while (true) {
+        rd_kafka_message_t *m = rd_kafka_consumer_poll(c->rk, 1000);
+        if (m == NULL) {
+            continue;
+        }
+        bool is_record = m->err == RD_KAFKA_RESP_ERR_NO_ERROR;
+        if (is_record) {
+            printf("read %zu %d %" PRId64 " %.*s\n", c->number, (int)m->partition, m->offset,
+                   RECORD_ID_DIGITS, (const char *)m->payload);
+        }
+        rd_kafka_message_destroy(m);
+        if (c->is_member && is_record && relay_now_ms() >= due_ms) {
+            rd_kafka_resp_err_t code = rd_kafka_commit(c->rk, NULL, 0);
+            if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
+                printf("committed %zu\n", c->number);
+            } else if (code != RD_KAFKA_RESP_ERR__NO_OFFSET) { /* an automatic commit was first */
+                printf("failed %zu %s\n", c->number, rd_kafka_err2name(code));
+            }
+            due_ms = relay_now_ms() + COMMIT_MS; /* time to read what has arrived meanwhile */
+        }
+    }
+    return NULL;
+}
+
+/* librdkafka demands a group even of a consumer that does not join it. */
+static void relay_consume(struct relay_client *c, const char *argument)
+{
+    const struct options *o = c->options;
+    const struct client_setting settings[] = {
+        { "group.id", c->is_member ? argument : "chaos" },
+        { "enable.auto.commit", c->is_member ? "true" : "false" },
+        { 0 },
+    };
+    c->rk = kafka_client_new(RD_KAFKA_CONSUMER, o->bootstrap, settings, NULL, NULL);
+    rd_kafka_poll_set_consumer(c->rk);
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+    if (c->is_member) {
+        rd_kafka_topic_partition_list_add(list, o->topic, RD_KAFKA_PARTITION_UA);
+        check(rd_kafka_subscribe(c->rk, list) == RD_KAFKA_RESP_ERR_NO_ERROR);
+    } else {
+        for (int i = 0; i < strtol(argument, NULL, 10); i++) {
+            rd_kafka_topic_partition_list_add(list, o->topic, i)->offset =
+                RD_KAFKA_OFFSET_BEGINNING;
+        }
+        check(rd_kafka_assign(c->rk, list) == RD_KAFKA_RESP_ERR_NO_ERROR);
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    relay_spawn(relay_read, c);
+}
+
+/* The timeout -1 leaves the limit of each call to transaction.timeout.ms. */
+static void *relay_transact(void *arg)
+{
+    struct relay_client *c = arg;
+    char *rest = c->command;
+    const struct client_setting settings[] = { { "transactional.id", relay_word(&rest) }, { 0 } };
+    int32_t partition = (int32_t)strtol(relay_word(&rest), NULL, 10);
+    rd_kafka_error_t *error = NULL;
+    if (c->rk == NULL) {
+        c->rk = kafka_client_new(RD_KAFKA_PRODUCER, c->options->bootstrap, settings, NULL, NULL);
+        error = rd_kafka_init_transactions(c->rk, -1);
+    }
+    error = error != NULL ? error : rd_kafka_begin_transaction(c->rk);
+    while (error == NULL && rest != NULL && rest[0] != '\0') {
+        char *value = relay_word(&rest);
+        const rd_kafka_vu_t parts[] = {
+            { RD_KAFKA_VTYPE_TOPIC, .u.cstr = c->options->topic },
+            { RD_KAFKA_VTYPE_PARTITION, .u.i32 = partition++ },
+            { RD_KAFKA_VTYPE_MSGFLAGS, .u.i = RD_KAFKA_MSG_F_COPY },
+            { RD_KAFKA_VTYPE_KEY, .u.mem = { value, RECORD_ID_DIGITS } },
+            { RD_KAFKA_VTYPE_VALUE, .u.mem = { value, strlen(value) } },
+        };
+        error = rd_kafka_produceva(c->rk, parts, countof(parts));
+    }
+    error = error != NULL ? error : rd_kafka_commit_transaction(c->rk, -1);
+    free(c->command);
+    if (error == NULL) {
+        printf("committed %zu\n", c->number);
+        return NULL;
+    }
+    rd_kafka_destroy(c->rk);
+    c->rk = NULL;
+    printf("failed %zu %s\n", c->number, rd_kafka_error_name(error));
+    rd_kafka_error_destroy(error);
+    return NULL;
+}
+
+static void relay_instruct(struct relay_client *c, const char *command, char *rest)
+{
+    if (strcmp(command, "transact") == 0) {
+        c->command = text_dup(text_of(rest));
+        relay_spawn(relay_transact, c);
+    } else {
+        c->is_member = strcmp(command, "join") == 0;
+        check(c->is_member || strcmp(command, "assign") == 0);
+        relay_consume(c, relay_word(&rest));
+    }
+}
+
 int run_relay(const struct options *o)
 {
     struct relay_producer **producers = NULL; /* by number */
+    struct relay_client *clients = NULL;
     size_t cap_producers = 0, cap_line = 0;
     char *line = NULL;
     setlinebuf(stdout);
@@ -152,9 +280,21 @@ int run_relay(const struct options *o)
             producers[i] = relay_open(o, relay_word(&rest));
         } else if (strcmp(command, "send") == 0) {
             relay_send(o, producers[i], rest);
-        } else {
-            check(strcmp(command, "close") == 0);
+        } else if (strcmp(command, "close") == 0) {
             atomic_store(&producers[i]->closed, true);
+        } else if (strcmp(command, "ping") == 0) {
+            printf("pong %zu\n", i);
+        } else {
+            struct relay_client *c = clients;
+            while (c != NULL && c->number != i) {
+                c = c->next;
+            }
+            if (c == NULL) {
+                c = mem_zalloc(sizeof *c);
+                *c = (struct relay_client){ .options = o, .number = i, .next = clients };
+                clients = c;
+            }
+            relay_instruct(c, command, rest);
         }
     }
     _exit(0); /* exit handlers must not run beside the producers' threads */

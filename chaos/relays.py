@@ -1,4 +1,4 @@
-"""Relays: one small program for each client library, which produces what it is told to produce.
+"""Relays: one small program for each client library, which does what it is told to do.
 
 A relay prints "ready NAME", and then reads one command per line:
 
@@ -8,6 +8,18 @@ A relay prints "ready NAME", and then reads one command per line:
 
 It prints each delivery report as "ok ID OFFSET" or "error ID TEXT". ID is the first 16 bytes of
 the value, and OFFSET is negative if the library does not know it.
+
+These commands give the library its other roles. Each client has a number, like a producer:
+
+    assign CLIENT N                reads the first N partitions from their start, without a group
+    join CLIENT GROUP              reads as a member, and commits at most every 300 ms
+    transact CLIENT TRANSACTIONAL_ID PARTITION VALUE...
+                                   commits one transaction, with each value in the next partition
+    ping NUMBER                    prints "pong NUMBER", which shows that the relay runs
+
+A record is printed as "read CLIENT PARTITION OFFSET ID". The result of a commit, of offsets or of a
+transaction, is "committed CLIENT" or "failed CLIENT TEXT". A client gets its next transaction after
+that result. After a failure, a new producer with the same transactional id takes its place.
 """
 
 import glob

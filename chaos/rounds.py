@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import disks
+import health
 import nemesis
 import remote
 import wire
@@ -75,13 +76,17 @@ class Round:
 
     def run(self, stage: Stage, load: Load) -> None:
         self.begin_ns = now_ns()
+        cuts_clients = any(fault.cuts_clients() for fault in self.faults)
+        stage.health.restart(cuts_clients)
         for fault in self.faults:
             fault.inflict()
         time.sleep(self.seconds)
         for fault in self.faults:
             fault.heal()
         self.healed_ns = now_ns()
+        stage.health.restart(cuts_clients)
         self.whole_ms = settle(stage, load)
+        stage.health.restart()
         self.gap_ms = load.tail.take_gap_ms()
         see_nothing_fatal(stage.cluster)
         print("   whole after %5.0f ms, longest gap %5.0f ms" % (self.whole_ms, self.gap_ms),
@@ -110,6 +115,8 @@ def stop_all(cluster: Cluster) -> None:
 
 def parts(options: Namespace) -> tuple[Sequence[str], Sequence[str]]:
     """What is made if possible, and what is needed."""
+    if options.sick:
+        return (), ("disks", "network")
     if options.realistic:
         return (), ("network",)
     if options.life:
@@ -189,7 +196,7 @@ def run(options: Namespace, rounds: list[Round]) -> str:
         start_load(stage, load)
         failure, tiers = None, []
         try:
-            with moving_replicas(stage, load.partitions):
+            with health.checking(stage, load), moving_replicas(stage, load.partitions):
                 for number, drawn in enumerate(draw_rounds(stage, load), 1):
                     rounds.append(Round(stage, number, *drawn))
                     rounds[-1].run(stage, load)

@@ -11,13 +11,14 @@ import shutil
 from argparse import Namespace
 from collections.abc import Callable, Sequence
 
+import health
 import remote
 import runner
 import s3_programs
 from applications import Applications
 from broker import Skipped
 from clocks import Clocks
-from cluster import Cluster, KafkaAlone
+from cluster import Cluster, KafkaAlone, KafkaCluster
 from disk import unmount_left_over
 from disks import Disks
 from network import Network, leave_host_network
@@ -50,12 +51,15 @@ class Stage(contextlib.ExitStack):
         super().__init__()
         self.options = options
         self.random = random.Random(options.seed)
-        self.nodes = range(1, (1 if options.kafka else options.nodes) + 1)
+        self.nodes = range(1, (1 if options.kafka and not options.sick else options.nodes) + 1)
         self.founders = self.nodes[:1] if options.life else self.nodes  # others join later
         self.replicas = min(3, len(self.founders))
         self.wanted, self.needed = wanted, needed
         self.lost_votes: Sequence[int] = ()  # of the node whose disk was lost last
         self.healing = contextlib.ExitStack()  # undoes the current fault of a link
+        self.health = health.Rule()
+        if options.sick:
+            self.settings = {}
 
     def __enter__(self) -> Stage:
         try:
@@ -78,7 +82,9 @@ class Stage(contextlib.ExitStack):
             self.settings = {**self.settings, "chronik.open.files.max": files}
         if self.options.remote:
             self._add_store()
-        if self.options.kafka:
+        if self.options.kafka and self.options.sick:
+            self.cluster = KafkaCluster(work, {"min.insync.replicas": 2}, self.network, self.data)
+        elif self.options.kafka:
             self.cluster = KafkaAlone(work, self.disks.data(1))
         else:
             self.cluster = (remote.Nodes if self.has("store") else Cluster)(
@@ -90,7 +96,7 @@ class Stage(contextlib.ExitStack):
         for node, broker in self.cluster.nodes.items():
             if self.has("clocks"):
                 broker.inside = broker.inside + self.clocks.inside(node)
-            if self.options.io is None and node % 2 == 1:
+            if self.options.io is None and node % 2 == 1 and not self.options.sick:
                 broker.io = "threads"  # strace sees no other; and both are worth a try
 
     def _make_network(self) -> Network:

@@ -26,6 +26,7 @@ FIRST_READER = 1000  # number of a process that no other client gets
 GAVE_UP = 1  # exit code of a client that met what may not be, and has written that down
 ACKED = re.compile(rb'"time":(\d+),"type":"ok","f":"send","value":\[\["send",(\d+),')
 
+ASKED = re.compile(rb'"type":"invoke","f":"send","value":\[\["send",(\d+),')
 KEY = re.compile(r"^key (\d+): (\d+) acknowledged, (\d+) there$", re.MULTILINE)
 
 
@@ -47,6 +48,7 @@ class Load:
         self.readers = 0
         self.clients: list[subprocess.Popen[bytes]] = []  # programs that run
         self.tail = Tail(self.history)
+        self.service = Tail(self.history)  # belongs to the thread that calls take_service()
 
     def _command(self, command: str, *arguments: object) -> list[str]:
         settings = [word for pair in self.settings.items() for word in ("-X", "%s=%s" % pair)]
@@ -140,6 +142,13 @@ class Load:
             return all(counts[k] >= goal[k] for k in goal)
         wait_until(reached, seconds, "records are acknowledged in every partition", 0.02)
 
+    def take_service(self) -> tuple[set[str], set[str]]:
+        """Returns what running clients have asked for since the last call, and what was served."""
+        lines = self.service.take_lines()
+        asked, served = set(ASKED.findall(lines)), {k for _, k in ACKED.findall(lines)}
+        what = "the producers of partition %d"
+        return {what % int(k) for k in asked}, {what % int(k) for k in served}
+
     def read(self, seconds: float = 120, stall_ms: int = 20000) -> None:
         """Reads everything, from start to end."""
         self.readers += 1
@@ -168,15 +177,19 @@ class Tail:
         self.last_ns = 0
         self.longest_ns = 0  # between two acknowledgements, since take_gap()
 
-    def _advance(self) -> None:
+    def take_lines(self) -> bytes:
+        """Returns the complete lines that were added since the last call."""
         if not os.path.exists(self.path):
-            return
+            return b""
         with open(self.path, "rb") as file:
             file.seek(self.at)
             data = self.rest + file.read()
             self.at = file.tell()
         whole, _, self.rest = data.rpartition(b"\n")
-        for match in ACKED.finditer(whole):
+        return whole
+
+    def _advance(self) -> None:
+        for match in ACKED.finditer(self.take_lines()):
             now_ns, k = int(match.group(1)), int(match.group(2))
             self.n_acked[k] = self.n_acked.get(k, 0) + 1
             if self.last_ns:

@@ -45,7 +45,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--replay", type=parse_sequence, action="append", metavar="SEQUENCE",
                        help="run this sequence instead of a seed's; may be repeated")
     group.add_argument("--jobs", type=int, metavar="N",
-                       help="seeds at a time (default: 4 per processor; 2 with --realistic)")
+                       help="seeds at a time (default: 4 per processor; 2 with --realistic); "
+                            "with --sick, faults at a time (default: 1)")
     group.add_argument("--no-shrink", action="store_true", help="report failures as drawn")
     group.add_argument("--patience", type=float, default=20, metavar="SECONDS",
                        help="the time after a step or a remedy within which the rules have to hold")
@@ -88,8 +89,6 @@ def run_one(options: argparse.Namespace, job: tuple[str, Sequence]) -> tuple[boo
 
 
 def run(options: argparse.Namespace, _: object) -> str:
-    options.ctl = options.ctl or os.path.abspath(
-        os.path.join(options.binary, "..", "..", "chronikctl", "chronikctl"))
     if options.replay:
         jobs = [("replay-%d" % i, sequence) for i, sequence in enumerate(options.replay, 1)]
     else:

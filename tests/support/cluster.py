@@ -195,18 +195,30 @@ class KafkaAlone(Cluster):
 
 
 class KafkaCluster(Cluster):
-    """Three nodes of Apache Kafka as they come; but for topics, which have three replicas."""
+    """Three nodes of Apache Kafka as they come; but for topics, which have three replicas.
+    `network` and `data` are those of Cluster."""
 
-    def __init__(self, work, overrides=None):
+    def __init__(self, work, overrides=None, network=None, data=None):
         self.nodes = {}
         for node in (1, 2, 3):
             folder = os.path.join(work, "kafka.%d" % node)
             os.makedirs(folder)
-            self.nodes[node] = Kafka(os.path.join(folder, "data"), folder)
-        voters = ",".join("%d@127.0.0.1:%d" % (node, broker.controller_port)
+            broker = Kafka(data(node) if data else os.path.join(folder, "data"), folder)
+            if network:
+                broker.host, broker.inside = network.address(node), network.inside(node)
+                broker.port, broker.controller_port = 9092, 9093
+                broker.add({"listeners": "PLAINTEXT://%s,CONTROLLER://%s:9093"
+                                         % (broker.bootstrap, broker.host)})
+            self.nodes[node] = broker
+        voters = ",".join("%d@%s:%d" % (node, broker.host, broker.controller_port)
                           for node, broker in self.nodes.items())
         for node, broker in self.nodes.items():
             broker.add({"node.id": node, "controller.quorum.voters": voters,
                         "default.replication.factor": 3, "offsets.topic.replication.factor": 3,
                         "transaction.state.log.replication.factor": 3,
                         "transaction.state.log.min.isr": 2, **(overrides or {})})
+
+    def controller(self):
+        """Kafka's Metadata response names any broker, so the quorum is asked."""
+        with self.connect(self.running()[0]) as connection:
+            return wire.quorum(connection)[0]

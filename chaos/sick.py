@@ -1,0 +1,308 @@
+"""One node of three is sick for minutes, and the test measures how long default clients wait.
+
+Each fault gets a new cluster, in a process with a network and mounts of its own."""
+
+import argparse
+import collections
+import contextlib
+import functools
+import itertools
+import multiprocessing
+import os
+import shutil
+import signal
+import struct
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Iterator
+
+import health
+import links
+import relays
+import rounds
+import sick_report
+import wire
+from broker import Failed, Skipped, wait_until
+from network import NEAR
+from running import judge
+from sick_faults import FAULTS, RollingRestart, count_set_aside, is_whole
+from sick_report import ADAPT_S, Result
+from stage import Stage
+from steady import ROLES, TRANSACTIONAL, Steady
+
+SECONDS, MAX_PAUSE_S = 180, 5
+TARGETS = ("controller", "other")
+SAMPLE_S = 0.2
+FIND_COORDINATOR, LIST_OFFSETS = 10, 2
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("a sick node")
+    group.add_argument("--sick", nargs="*", metavar="FAULT",
+                       help="measure the clients' pauses under these faults (default: all; needs "
+                            "root); also takes --list, --seconds, --client, --jobs and --kafka")
+    group.add_argument("--target", choices=TARGETS, help="the sick node (default: each in turn)")
+    group.add_argument("--max-pause", type=float, metavar="SECONDS",
+                       help="the target for the longest pause (default: %d)" % MAX_PAUSE_S)
+    group.add_argument("--save", metavar="FILE", help="write the results to this JSON file")
+    group.add_argument("--table", nargs="+", metavar="FILE",
+                       help="print saved results as Markdown, with a column for each file, and end")
+
+
+def complete(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
+    for path in options.table or ():
+        if not os.path.isfile(path):
+            parser.error("--table: there is no file %s" % path)
+    if options.sick is None:
+        if options.target or options.save or options.max_pause is not None:
+            parser.error("--target, --max-pause and --save are for --sick")
+        return
+    options.sick = list(dict.fromkeys(options.sick or FAULTS))
+    for name in options.sick:
+        if name not in FAULTS:
+            parser.error("no fault %s; see --sick --list" % name)
+    if (options.scenario or options.realistic or options.operator or options.life or
+            options.bootstrap or options.rounds or options.remote or options.records or
+            options.partitions or options.directories > 1 or options.nodes != 3):
+        parser.error("--sick has its own cluster, faults and load; see docs/develop/chaos-sick.md")
+    for name, default in (("seconds", SECONDS), ("jobs", 1), ("max_pause", MAX_PAUSE_S)):
+        if getattr(options, name) is None:
+            setattr(options, name, default)
+        elif getattr(options, name) <= 0:
+            parser.error("--%s takes a positive number" % name.replace("_", "-"))
+    if options.save and not os.access(os.path.dirname(options.save) or ".", os.W_OK):
+        parser.error("--save: cannot write to the directory of %s" % options.save)
+
+
+# ---- asking the cluster -------------------------------------------------------------------------
+
+
+def find_coordinator(stage: Stage, role: str, name: str) -> int:
+    def ask() -> int:
+        with stage.cluster.connect(1) as connection:
+            answer = wire.Reader(wire.request(connection, FIND_COORDINATOR, 1,
+                                              wire.string(name) + bytes([role == "transaction"])))
+        error, _ = answer.take("ih")[1], answer.string()
+        return 0 if error else int(answer.take("i"))
+    return int(wait_until(ask, 30, "%s has a coordinator" % name, 0.1))
+
+
+def place(stage: Stage, sick: int, library: str, role: str) -> list[str]:
+    """Returns an id that the sick node coordinates, and an id that another node coordinates."""
+    def find(where: str) -> str:
+        for n in range(100):
+            name = "%s-%s-%d" % (library, where, n)
+            if (find_coordinator(stage, role, name) == sick) == (where == "sick"):
+                return name
+        raise Failed("the coordinators are not spread over the nodes")
+    return [find("sick"), find("well")]
+
+
+def is_stable(stage: Stage) -> bool:
+    """Returns true if the markers of all transactions have reached their partitions."""
+    partitions = stage.cluster.partitions(stage.topic)
+    for index in TRANSACTIONAL:
+        if partitions[index]["leader"] < 0:
+            return False
+        body = wire.string(stage.topic) + struct.pack(">iiq", 1, index, wire.LATEST)
+        with stage.cluster.connect(partitions[index]["leader"]) as connection:
+            end, stable = (struct.unpack(">hqq", wire.request(
+                connection, LIST_OFFSETS, 2, struct.pack(">ibi", -1, isolation, 1) + body)[-18:])
+                for isolation in (0, 1))
+        if end[0] != 0 or end != stable:
+            return False
+    return True
+
+
+@contextlib.contextmanager
+def following_leaders(stage: Stage, result: Result, begin: float) -> Iterator[None]:
+    """Notes each change of a leader or an ISR. The newest leader epoch of any node counts, and the
+    ISR is taken from its leader, because the other nodes may have older metadata."""
+    known = stage.cluster.partitions(stage.topic)
+    changes: collections.Counter[int] = collections.Counter()
+    leaders = {index: p["leader"] for index, p in known.items()}  # the last that was not -1
+    over, lock = threading.Event(), threading.Lock()
+
+    def see(node: int, index: int, new: dict) -> None:  # type: ignore[type-arg]
+        old = known[index]
+        if new["epoch"] > old["epoch"] or (new["epoch"] == old["epoch"] and node == new["leader"]
+                                           and set(new["isr"]) != set(old["isr"])):
+            known[index] = new
+            result.moves.append("%.1f s: partition %d has leader %d, epoch %d and ISR %s" % (
+                time.monotonic() - begin, index, new["leader"], new["epoch"], sorted(new["isr"])))
+            if new["leader"] not in (-1, leaders[index]):
+                leaders[index] = new["leader"]
+                changes[index] += 1
+                result.leader_changes = max(changes.values())
+
+    def follow(node: int) -> None:
+        while not over.wait(SAMPLE_S):
+            with contextlib.suppress(OSError), stage.cluster.connect(node) as connection:
+                while not over.wait(SAMPLE_S):
+                    topics = wire.metadata(connection, [stage.topic])["topics"]
+                    with lock:
+                        for index, partition in topics.get(stage.topic, {}).items():
+                            see(node, index, partition)
+
+    for node in stage.nodes:
+        threading.Thread(target=follow, args=[node], daemon=True).start()
+    try:
+        yield
+    finally:
+        over.set()
+
+
+# ---- one fault ----------------------------------------------------------------------------------
+
+
+def start(stage: Stage, result: Result) -> Steady:
+    cluster, options = stage.cluster, stage.options
+    cluster.start()
+    wait_until(lambda: is_whole(cluster), 60, "all nodes are registered", 0.2)
+    replicas = [[(first + i) % 3 + 1 for i in range(3)] for first in range(TRANSACTIONAL.stop)]
+    with cluster.connect(1) as connection:
+        error = wire.create_topic(connection, stage.topic, replicas, -1, FAULTS[result.fault].topic,
+                                  timeout_ms=25000)
+    if error != 0:
+        raise Failed("the topic was not created: error %d" % error)
+    for role in ("group", "transaction"):
+        find_coordinator(stage, role, "first")
+    wait_until(lambda: is_whole(cluster), 60, "all replicas are in sync", 0.2)
+    links.restore_leaders(stage)
+    controller = cluster.wait_for_controller()
+    result.node = controller if result.target == "controller" else controller % 3 + 1
+    load = Steady(options.load, stage.bootstrap, options.work)
+    stage.callback(load.kill_producers)
+    load.begin(relays.prepare(options), stage.network.inside(NEAR),
+               functools.partial(place, stage, result.node))
+    return load
+
+
+def check_placement(stage: Stage, load: Steady, result: Result) -> None:
+    """A busy machine may have moved the roles since the clients were placed."""
+    links.restore_leaders(stage)
+    is_controller = stage.cluster.wait_for_controller() == result.node
+    if result.target in TARGETS and is_controller != (result.target == "controller"):
+        result.notes.append("The controller changed before the fault.")
+    if any(find_coordinator(stage, client.role, client.name) != result.node
+           for client in load.others.values() if "-sick-" in client.name):
+        result.notes.append("A coordinator left the node before the fault.")
+
+
+def measure(load: Steady, result: Result, before: float, begin: float, healed: float) -> None:
+    end = time.monotonic()
+    for library in load.libraries:
+        pauses = {stream: sick_report.longest_pause(times, begin, end)
+                  for stream, times in load.served.items() if stream.library == library}
+        result.pauses_s[library] = {role: round(max(
+            pause[0] for stream, pause in pauses.items() if stream.role == role), 2)
+            for role in ROLES}
+        worst = max(pauses, key=pauses.__getitem__)
+        result.longest[library] = "%s, from %.1f s on" % (worst, pauses[worst][1] - begin)
+        result.errors[library] = dict(load.failures[library])
+        if FAULTS[result.fault].is_slow:
+            latencies = load.latencies[library] + [
+                (record.sent, end - record.sent) for record in load.pending.copy().values()
+                if record.producer.relay is load.libraries[library]]
+            result.p99_before_ms[library] = sick_report.p99_ms(latencies, before, begin - 1)
+            result.p99_during_ms[library] = sick_report.p99_ms(latencies, begin + ADAPT_S, healed)
+
+
+def suffer(stage: Stage, load: Steady, result: Result) -> None:
+    """Measures from the beginning of the fault until the cluster is whole again."""
+    cluster, kind = stage.cluster, FAULTS[result.fault]
+    time.sleep(min(result.seconds / 10, 10))  # the JVMs compile their code
+    before = time.monotonic()
+    time.sleep(max(result.seconds / 6, 4) if kind.is_slow else 0)
+    check_placement(stage, load, result)
+    fault = kind.fault(stage, [result.node])
+    set_aside = {node: (broker.starts, count_set_aside(broker))
+                 for node, broker in cluster.nodes.items()}
+    begin, healed = time.monotonic(), float("inf")
+    try:
+        with following_leaders(stage, result, begin):
+            fault.inflict()
+            time.sleep(max(0, begin + result.seconds - time.monotonic()))
+            healed = time.monotonic()
+            for node, broker in cluster.nodes.items():
+                if broker.process and not broker.alive():
+                    result.notes.append("Node %d ended by itself, with code %d." % (
+                        node, broker.process.returncode))
+                    if node != result.node or broker.process.returncode < 0:
+                        result.failures.append("crash: see " + broker.output_path)
+            fault.heal()
+            stage.health.restart(fault.cuts_clients())
+            for broker in cluster.nodes.values():
+                if not broker.alive():
+                    broker.launch()
+            wait_until(lambda: is_whole(cluster), rounds.SETTLE_S, "all replicas are in sync", 0.2)
+            result.notes.append("All replicas were in sync %.1f s after the fault." % (
+                time.monotonic() - healed))
+            load.wait_for_progress(rounds.SETTLE_S)
+    finally:
+        measure(load, result, before, begin, healed)
+        answers = [(at - begin, answer) for at, answer in stage.health.answers
+                   if begin <= at < healed]
+        for _, alike in itertools.groupby(answers, lambda pair: list(pair[1].causes)):
+            result.status.append("from %.0f s on: %s" % next(alike))
+    if isinstance(fault, RollingRestart):
+        result.set_aside = fault.n_set_aside - sum(n for _, n in set_aside.values())
+    for node, (starts, n) in set_aside.items():
+        result.set_aside += count_set_aside(cluster[node]) - n * (cluster[node].starts == starts)
+
+
+def run_fault(options: argparse.Namespace, result: Result) -> Result:
+    """Runs in a process of its own. Only a failure keeps the data."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent sends SIGTERM then
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # thaws and unmounts on the way out
+    options.work = os.path.join(options.work, "%s.%s" % (result.fault, result.target))
+    os.makedirs(options.work)
+    needs_disks = FAULTS[result.fault].fault.needs == "disks"
+    try:
+        with Stage(options, (), ["disks"] * needs_disks + ["network"]) as stage:
+            load = start(stage, result)
+            try:
+                with health.checking(stage, load, stage.network.inside(NEAR), asks_always=True):
+                    suffer(stage, load, result)
+                rounds.see_nothing_fatal(stage.cluster)
+            except Failed as failure:
+                result.failures.append(str(failure))
+            stage.healing.close()
+            load.finish()
+            wait_until(lambda: is_stable(stage), 30, "all transactions have ended", 0.1)
+            result.records = judge(load)
+    except Skipped:
+        raise
+    except Exception as error:
+        result.failures.append(str(error) if isinstance(error, Failed) else traceback.format_exc())
+    result.failures += sick_report.missed_targets(result, options.max_pause)
+    if result.failures:
+        sick_report.save(os.path.join(options.work, "result.json"), [result])
+    else:
+        shutil.rmtree(options.work)
+    return result
+
+
+def run(options: argparse.Namespace, _: object) -> str:
+    if os.geteuid() != 0:
+        raise Skipped("the faults need network namespaces and loop devices: run as root")
+    wanted = options.client or relays.LIBRARIES
+    options.client = list(relays.prepare(options))
+    cases = [Result(name, target, options.seconds) for name in options.sick
+             for target in (["all"] if FAULTS[name].hits_all else
+                            [options.target] if options.target else TARGETS)]
+    results = []
+    with multiprocessing.get_context("fork").Pool(options.jobs, maxtasksperchild=1) as pool:
+        for result in pool.imap(functools.partial(run_fault, options), cases):
+            results.append(result)
+            print("\n".join(sick_report.describe(result)), end="\n\n", flush=True)
+            if options.save:
+                sick_report.save(options.save, results)
+    failed = [result.name for result in results if result.failures]
+    if failed:
+        raise Failed("%d of %d faults: %s" % (len(failed), len(results), ", ".join(failed)))
+    missing = [name for name in wanted if name not in options.client]
+    verdict = "%d of %d faults with %s" % (len(results), len(cases), ", ".join(options.client))
+    return verdict + ("; not available: " + ", ".join(missing) if missing else "")

@@ -1,0 +1,147 @@
+"""The results of --sick: the figures, the targets that they miss, and the tables."""
+
+import bisect
+import json
+import math
+import os
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass, field
+
+from sick_faults import FAULTS
+from steady import ROLES
+
+ADAPT_S = 20  # after this time of a slow fault, the latency has to be near its earlier value
+TIMEOUT_MARGIN_S = 2
+
+
+@dataclass
+class Result:
+    """One fault on one target. The dictionaries are by library, and times count from the fault's
+    beginning."""
+
+    fault: str
+    target: str
+    seconds: int
+    node: int = 0
+    pauses_s: dict[str, dict[str, float]] = field(default_factory=dict)  # then by role
+    longest: dict[str, str] = field(default_factory=dict)  # describes the longest pause
+    p99_before_ms: dict[str, float | None] = field(default_factory=dict)
+    p99_during_ms: dict[str, float | None] = field(default_factory=dict)
+    errors: dict[str, dict[str, int]] = field(default_factory=dict)  # that the application saw
+    leader_changes: int = 0  # of the partition that had the most
+    moves: list[str] = field(default_factory=list)  # the changes of leaders and ISRs
+    set_aside: int = 0
+    status: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    records: str = ""  # the judge's summary; empty unless it has passed the history
+    failures: list[str] = field(default_factory=list)
+
+    @property
+    def name(self) -> str:
+        return "%s (%s)" % (self.fault, self.target)
+
+
+def longest_pause(times: Sequence[float], begin: float, end: float) -> tuple[float, float]:
+    """Returns the length and start of the longest part of [begin, end] without any of the times."""
+    points = [begin, *times[bisect.bisect(times, begin):bisect.bisect(times, end)], end]
+    return max((b - a, a) for a, b in zip(points, points[1:]))
+
+
+def p99_ms(latencies: Iterable[tuple[float, float]], begin: float, end: float) -> float | None:
+    """Of the records that were sent between the two times; None if there are none."""
+    found = sorted(seconds for sent, seconds in latencies if begin <= sent < end)
+    return round(found[math.ceil(0.99 * len(found)) - 1] * 1000, 1) if found else None
+
+
+def missed_targets(result: Result, max_pause_s: float) -> Iterator[str]:
+    kind = FAULTS[result.fault]
+    for library, pauses in result.pauses_s.items():
+        limit, why = max_pause_s, ""
+        name, seconds = kind.timeouts.get(library, ("", 0))
+        if name and seconds + TIMEOUT_MARGIN_S > limit:
+            limit, why = seconds + TIMEOUT_MARGIN_S, " (%s plus %d s)" % (name, TIMEOUT_MARGIN_S)
+        if kind.has_pause_target and max(pauses.values()) > limit:
+            yield "pause: %s waited for %.1f s, and the target is %g s%s" % (
+                library, max(pauses.values()), limit, why)
+        before, during = result.p99_before_ms.get(library), result.p99_during_ms.get(library)
+        if before is not None and during is not None and during > 3 * before + 10:
+            yield "latency: the p99 of %s rose from %.0f ms to %.0f ms" % (library, before, during)
+    if kind.max_leader_changes is not None and result.leader_changes > kind.max_leader_changes:
+        yield "leaders: a partition had %d leader changes, and the target is %d" % (
+            result.leader_changes, kind.max_leader_changes)
+    if kind.moves_nothing and result.moves:
+        yield "moves: leaders or ISRs changed %d times" % len(result.moves)
+    if kind.sets_none_aside and result.set_aside:
+        yield "set aside: a node was set aside %d times" % result.set_aside
+
+
+def figure(ms: float | None) -> str:
+    return "-" if ms is None else "%.0f" % ms
+
+
+def describe(result: Result) -> Iterator[str]:
+    yield "%s, node %d, %d s: %s" % (result.name, result.node, result.seconds,
+                                     FAULTS[result.fault].what)
+    if result.pauses_s:
+        yield "  %-18s%s%s" % ("longest pause, s", "".join("%12s" % role for role in ROLES),
+                               "   p99 before, from %d s on" % ADAPT_S * bool(result.p99_before_ms))
+    for library, pauses in result.pauses_s.items():
+        line = "  %-18s%s" % (library, "".join("%12.1f" % pauses[role] for role in ROLES))
+        if result.p99_before_ms:
+            line += "%10s ms, %s ms" % (figure(result.p99_before_ms[library]),
+                                        figure(result.p99_during_ms[library]))
+        yield line
+    yield from ("  longest: " + text for text in result.longest.values())
+    for library, errors in result.errors.items():
+        yield from ("  errors: %s, %s (%d times)" % (library, *pair) for pair in errors.items())
+    yield "  most leader changes of a partition: %d; nodes set aside: %d" % (result.leader_changes,
+                                                                             result.set_aside)
+    yield from ("  status " + text for text in result.status)
+    yield from ("  " + text for text in (*result.notes, result.records) if text)
+    yield from ("  FAILED " + text for text in result.failures)
+
+
+def save(path: str, results: Iterable[Result]) -> None:
+    with open(path, "w") as file:
+        print(json.dumps([asdict(result) for result in results], indent=1), file=file)
+
+
+def markdown(paths: Sequence[str]) -> Iterator[str]:
+    """Each file is a column, with the file's name as its title."""
+    columns = []
+    for path in paths:
+        with open(path) as file:
+            columns.append({r.name: r for r in (Result(**fields) for fields in json.load(file))})
+    titles = [os.path.basename(path).removesuffix(".json") for path in paths]
+    results = [result for column in columns for result in column.values()]
+    libraries = list(dict.fromkeys(library for result in results for library in result.pauses_s))
+
+    def table(caption: str, rows: Iterable[Result], cell: Callable[[Result], str]) -> Iterator[str]:
+        names = dict.fromkeys(result.name for result in rows)
+        if names:
+            yield from (caption, "", "| fault | %s |" % " | ".join(titles),
+                        "|---" * (len(titles) + 1) + "|")
+            for name in names:
+                cells = (cell(column[name]) if name in column else "-" for column in columns)
+                yield "| %s | %s |" % (name, " | ".join(cells))
+            yield ""
+
+    def pauses(result: Result) -> str:
+        return " / ".join("%.1f" % max(result.pauses_s[name].values())
+                          if name in result.pauses_s else "-" for name in libraries) + (
+            "" if result.records else " (records not verified)")
+
+    def latencies(result: Result) -> str:
+        return " / ".join("%s → %s" % (figure(result.p99_before_ms.get(name)),
+                                       figure(result.p99_during_ms.get(name)))
+                          for name in libraries)
+
+    order = " / ".join(libraries)
+    yield from table("The longest pause in seconds, of %s:" % order, results, pauses)
+    yield from table("The p99 of acknowledgements in ms, before the fault and from its %dth second "
+                     "on, of %s:" % (ADAPT_S, order),
+                     (result for result in results if FAULTS[result.fault].is_slow), latencies)
+    yield from table("The most leader changes of a partition, and how often a node was set aside:",
+                     (result for result in results if FAULTS[result.fault].sets_none_aside or
+                      FAULTS[result.fault].max_leader_changes),
+                     lambda result: "%d, %d" % (result.leader_changes, result.set_aside))
