@@ -16,7 +16,7 @@ import threading
 import time
 from collections.abc import Iterator, Sequence, Set
 from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from broker import Failed, Skipped, wait_until
@@ -36,6 +36,7 @@ HEALTHY_S = 60
 class Answer:
     is_healthy: bool
     causes: dict[str, str]  # the findings of the checks that failed
+    seconds: float = 0  # that status took
 
     def __str__(self) -> str:
         named = "; ".join("%s: %s" % pair for pair in self.causes.items())
@@ -96,12 +97,13 @@ class Rule:
 
 
 def ask(command: Sequence[str]) -> Answer:
+    begin = time.monotonic()
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, timeout=ANSWER_S)
     except subprocess.TimeoutExpired:
-        return Answer(False, {})
-    return parse(done.returncode, done.stdout)
+        return Answer(False, {}, ANSWER_S)
+    return replace(parse(done.returncode, done.stdout), seconds=time.monotonic() - begin)
 
 
 @contextlib.contextmanager

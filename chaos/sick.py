@@ -247,6 +247,9 @@ def suffer(stage: Stage, load: Steady, result: Result) -> None:
                    if begin <= at < healed]
         for _, alike in itertools.groupby(answers, lambda pair: list(pair[1].causes)):
             result.status.append("from %.0f s on: %s" % next(alike))
+        if answers:
+            result.status.append("answered %d times, within %.1f s" % (
+                len(answers), max(answer.seconds for _, answer in answers)))
     if isinstance(fault, RollingRestart):
         result.set_aside = fault.n_set_aside - sum(n for _, n in set_aside.values())
     for node, (starts, n) in set_aside.items():

@@ -24,7 +24,7 @@ from network import NEAR
 from workload import Load
 
 SET_ASIDE = "chronikd_nodes_set_aside_total"
-FLAP_S = 10
+FLAP_S, PASS_S = 10, 60
 LARGE_PACKET_BYTES = 1400
 # Without new segments, a light load needs neither inodes nor descriptors for hours.
 ROLLING = {"segment.ms": "5000"}
@@ -71,7 +71,7 @@ class ReadOnlyDisk(disks.DiskFault):
         try:
             disks.write_something(disk)
         except OSError as error:
-            if error.errno in (errno.EROFS, errno.EIO):  # Linux 6.5 to 6.14 return EIO
+            if error.errno in (errno.EROFS, errno.EIO):  # depends on the kernel's version
                 return
         raise Failed("%s is not read-only" % disk.path)
 
@@ -225,14 +225,17 @@ class Overload(Fault):
 
 
 class RollingRestart(Fault):
-    """Each node is stopped and started as soon as the previous node is back in all ISRs."""
+    """Each node is stopped and started as soon as the previous node is back in all ISRs. There is
+    one pass a minute, because a client's backoff grows while it keeps losing its connections."""
 
     name = "rolling-restart"
     n_set_aside = 0  # as counted by the processes that have ended
 
     def inflict(self) -> None:
         cluster = self.stage.cluster
-        for _ in laps(self):
+        begin = time.monotonic()
+        for due in range(0, self.stage.options.seconds, PASS_S):
+            time.sleep(max(0, begin + due - time.monotonic()))
             for node, broker in cluster.nodes.items():
                 self.n_set_aside += count_set_aside(broker)
                 if broker.stop() != broker.stop_code:

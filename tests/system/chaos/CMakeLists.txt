@@ -2,3 +2,4 @@
 system_test(chaos/kafka_loses kafka_loses_test)
 system_test(chaos/operator_judge operator_judge_test)
 system_test(chaos/realistic_judge realistic_judge_test)
+system_test(chaos/sick_judge sick_judge_test)
