@@ -115,7 +115,7 @@ def run_seeds(options: argparse.Namespace, clients: list[str]) -> str:
     def passes(seed: int) -> bool:
         work = os.path.join(options.work, "seed-%d" % seed)
         values = {name: getattr(options, name)
-                  for name in ("binary", "load", "rounds", "nodes", "memory", "io")}
+                  for name in ("binary", "load", "ctl", "rounds", "nodes", "memory", "io")}
         command = [sys.executable, sys.argv[0], options.scenario or "--realistic",
                    "--seed", str(seed), "--work", work, *("--client=" + name for name in clients),
                    *("--%s=%s" % pair for pair in values.items() if pair[1])]

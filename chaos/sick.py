@@ -296,9 +296,12 @@ def run(options: argparse.Namespace, _: object) -> str:
     cases = [Result(name, target, options.seconds) for name in options.sick
              for target in (["all"] if FAULTS[name].hits_all else
                             [options.target] if options.target else TARGETS)]
-    results = []
+    results: list[Result] = []
     with multiprocessing.get_context("fork").Pool(options.jobs, maxtasksperchild=1) as pool:
-        for result in pool.imap(functools.partial(run_fault, options), cases):
+        batches = (pool.imap(functools.partial(run_fault, options),
+                             [case for case in cases if FAULTS[case.fault].runs_alone == is_alone])
+                   for is_alone in (False, True))
+        for result in itertools.chain.from_iterable(batches):
             results.append(result)
             print("\n".join(sick_report.describe(result)), end="\n\n", flush=True)
             if options.save:

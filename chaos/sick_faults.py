@@ -282,6 +282,7 @@ class Kind:
     fault: type[Fault]
     what: str
     hits_all: bool = False  # it has no target
+    runs_alone: bool = False  # it would disturb other clusters on the machine
     is_slow: bool = False  # the latency is judged
     has_pause_target: bool = True
     max_leader_changes: int | None = None
@@ -313,7 +314,8 @@ FAULTS = {
     "distant": Kind(Distant, "a round trip to the node takes 30 ms", moves_nothing=True,
                     sets_none_aside=True),
     "overload": Kind(Overload, "32 more producers write to all nodes at full speed", hits_all=True,
-                     has_pause_target=False, moves_nothing=True, sets_none_aside=True),
+                     runs_alone=True, has_pause_target=False, moves_nothing=True,
+                     sets_none_aside=True),
     "rolling-restart": Kind(RollingRestart, "all nodes are restarted in turn", hits_all=True,
                             sets_none_aside=True),
 }

@@ -137,8 +137,8 @@ class Steady(Applications):
         if outcome == b"pong":
             self.pongs[self._library(relay)] = time.monotonic()
         elif outcome == b"read":
-            partition, offset, record = rest.split()
-            self._note_read(self.others[int(name)], int(partition), int(offset), value_of(record))
+            partition, offset, read = rest.split()
+            self._note_read(self.others[int(name)], int(partition), int(offset), value_of(read))
         elif outcome in (b"committed", b"failed"):
             self._note_commit(self.others[int(name)], outcome == b"committed", rest.decode())
         else:
