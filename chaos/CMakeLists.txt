@@ -21,8 +21,8 @@ chaos_test(remote --remote builtin --rounds 3 --seed 1)
 chaos_test(realistic --realistic --client system-librdkafka --rounds 2 --seed 160)
 # A busy machine may take longer than the target of five seconds, but not as long as the fault.
 chaos_test(sick --sick kill --target other --client system-librdkafka --seconds 12 --max-pause 10)
-chaos_test(sick_table --sick --jobs 2)
-set_tests_properties(chaos/sick_table PROPERTIES TIMEOUT 10800 RUN_SERIAL TRUE)
+chaos_test(sick_table --sick)
+set_tests_properties(chaos/sick_table PROPERTIES TIMEOUT 14400 RUN_SERIAL TRUE)
 set(chaos_operator --ctl $<TARGET_FILE:chronikctl> --operator --no-shrink --jobs 2 --patience 60)
 chaos_test(operator ${chaos_operator} --seed 8 --seeds 4)
 chaos_test(operator_replays ${chaos_operator}

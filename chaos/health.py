@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from workload import Load
 
 UNSERVED_S = 15
-ASK_S = 3  # the time between two calls of status, in which a client may notice a recovery
-STRIKES = 2
+ASK_S = 3  # the time between two calls of status
+GRACE_S = 5  # in which a client notices a recovery that status has already seen
 ANSWER_S = 120
 HEALTHY_S = 60
 
@@ -57,7 +57,7 @@ class Rule:
     def __init__(self) -> None:
         self.lock = threading.Lock()
         self.unserved: collections.Counter[str] = collections.Counter()  # seconds, by client
-        self.strikes: collections.Counter[str] = collections.Counter()
+        self.doubts: dict[str, tuple[int, Answer]] = {}  # an answer without a cause, and its second
         self.suspects: set[str] = set()  # unserved from 15 s before the last question until now
         self.is_excused = False
         self.violation = ""
@@ -73,12 +73,17 @@ class Rule:
     def _forget(self, clients: Set[str]) -> None:
         self.suspects -= clients
         for client in clients:
-            del self.unserved[client], self.strikes[client]
+            self.unserved.pop(client, None)
+            self.doubts.pop(client, None)
 
     def see_second(self, asked: Set[str], served: Set[str]) -> None:
         with self.lock:
             self.unserved.update(() if self.is_excused else asked)
             self._forget(served)
+            for client, (second, answer) in self.doubts.items():
+                if self.unserved[client] >= second + GRACE_S and not self.violation:
+                    self.violation = 'status: it said "%s" after %d s without service for %s' % (
+                        answer, second, client)
 
     def begin_question(self) -> bool:
         """Returns true if the answer will be judged."""
@@ -90,10 +95,7 @@ class Rule:
         with self.lock:
             self.answers.append((asked_at, answer))
             for client in () if answer.causes else sorted(self.suspects):
-                self.strikes[client] += 1
-                if self.strikes[client] >= STRIKES and not self.violation:
-                    self.violation = 'status: it said "%s" after %d s without service for %s' % (
-                        answer, self.unserved[client], client)
+                self.doubts.setdefault(client, (self.unserved[client], answer))
 
 
 def ask(command: Sequence[str]) -> Answer:

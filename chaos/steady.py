@@ -17,7 +17,7 @@ from relays import Command
 PLAIN, TRANSACTIONAL = range(3), range(3, 6)  # partitions; each node leads one of each kind
 ROLES = ("producer", "consumer", "group", "transaction")
 TICK_S = 0.1  # each producer sends one record in this time
-TRANSACTION_S = 0.3
+TRANSACTION_S = 0.5
 SMALL_BYTES, LARGE_BYTES, LARGE_EVERY = 100, 4000, 10  # a large record needs several packets
 
 
