@@ -10,6 +10,14 @@ groups:
       summary: "{{$labels.instance}} does not answer"
       description: "Start it. The others go on, as long as a majority of the voters is there."
       runbook: docs/operate/troubleshooting.md#a-node-is-down
+  - alert: ChronikdAllNodesDown
+    for: 1m
+    labels: {severity: critical}
+    expr: "max by (job) (up{job=\"chronikd\"}) == 0"
+    annotations:
+      summary: "No node of {{$labels.job}} answers"
+      description: "Start the nodes. If they run, check the network between them and Prometheus."
+      runbook: docs/operate/troubleshooting.md#a-node-is-down
   - alert: ChronikdNotServing
     for: 10m
     labels: {severity: warning}
