@@ -80,6 +80,19 @@ static void pool_offer(struct producers *table)
     }
 }
 
+/* Dates all producers by their timestamps, and optionally by the times of their appends. */
+static void pool_date_producers(struct producers *table, bool uses_appends)
+{
+    table->pooled.clock_ms = 0;
+    table->pooled.is_as_loaded = uses_appends;
+    map_each (node, &table->map) {
+        struct producer *p = producers_of_node(node);
+        pool_follow_history(&table->pooled, p->last_timestamp);
+        pool_follow_history(&table->pooled, uses_appends ? p->applied_ms : 0);
+        p->active_ms = table->pooled.clock_ms;
+    }
+}
+
 void producer_pool_join(struct producer_pool *pool, struct log *log)
 {
     struct producers *table = log->producers;
@@ -91,11 +104,7 @@ void producer_pool_join(struct producer_pool *pool, struct log *log)
                                                .idlest = map_first(&table->map) };
     account_add_owner(pool->account, &table->owner, text_of(log->topic));
     account_charge(&table->owner, table->map.n * PRODUCER_COST);
-    map_each (node, &table->map) {
-        struct producer *p = producers_of_node(node);
-        pool_follow_history(&table->pooled, p->last_timestamp);
-        p->active_ms = table->pooled.clock_ms;
-    }
+    pool_date_producers(table, true);
     pool_offer(table);
 }
 
@@ -144,6 +153,13 @@ void log_apply_producer(struct log *log, const struct batch *b, enum batch_age a
         producers_apply(table, b, now_ms);
         return;
     }
+    /* A loaded log that continues with old history may have been copying before the restart too.
+     * The times of its appends then show no activity of the producers. */
+    if (pooled->is_as_loaded && age != BATCH_FRESH &&
+        (age == BATCH_FOREIGN || b->max_timestamp < now_ms - PRODUCER_RETRY_MS)) {
+        pool_date_producers(table, false);
+    }
+    pooled->is_as_loaded = false;
     if (age == BATCH_FRESH) {
         pooled->clock_ms = pool_now_ms(pool);
     } else {

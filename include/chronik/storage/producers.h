@@ -26,6 +26,7 @@ struct producers_pooled {
     uint64_t generation;     /* a new generation voids the fingerprints of retired producers */
     uint64_t clock_ms;       /* when the last batch was written to the partition */
     uint64_t copied_ms;      /* when history was last copied into the log */
+    bool is_as_loaded;       /* it has taken no batch since it joined the pool */
 };
 
 struct producers {

@@ -145,6 +145,16 @@ static void history_after_a_restart_leaves_room_for_new_producers(void **state)
     buf_release(&history);
 }
 
+static void a_restart_leaves_producers_with_old_timestamps_active(void **state)
+{
+    (void)state;
+    write_to(partition_at(&fx, 2)->log, 0, LIMIT, 0);
+    run_durable(&fx, 2);
+    node_restart(&fx, 2);
+    write_to(limit_node(2), 100, 110, 0);
+    assert_int_equal(producers_count(log_producers(partition_at(&fx, 2)->log)), LIMIT);
+}
+
 static void a_producer_that_retries_is_not_idle(void **state)
 {
     struct log *other = limit_node(1);
@@ -216,6 +226,7 @@ int main(void)
         TEST(new_producers_wait_while_all_producers_may_retry),
         TEST(copied_history_is_no_activity),
         TEST(history_after_a_restart_leaves_room_for_new_producers),
+        TEST(a_restart_leaves_producers_with_old_timestamps_active),
         TEST(a_producer_that_retries_is_not_idle),
         TEST(a_wait_for_memory_reorders_no_batches),
         TEST(an_evicted_producer_resumes_without_a_wait),
