@@ -48,6 +48,7 @@ struct following {
     struct truncation *truncation; /* in progress, or NULL */
     struct timer retry;            /* fetches again */
     bool no_room;                  /* waits for room in the store */
+    bool is_probing;               /* the disk was full, so the fetch asks for a single batch */
     struct buf refused;            /* records of the catch-up stream that found no room */
     int64_t leader_high_watermark;
     int64_t leader_start; /* the log start offset that a leader has sent last */

@@ -149,7 +149,8 @@ static void fetcher_send_fetch(struct fetcher *fetcher, size_t max)
         partitions[i].fetch_offset = log_end(p->log);
         partitions[i].last_fetched_epoch = is_same ? f->same_epoch : log_last_epoch(p->log);
         partitions[i].log_start_offset = log_local_start(p->log);
-        partitions[i].partition_max_bytes = (int32_t)fetcher_max_bytes(p);
+        p->following.is_probing = store_writable(log_store(p->log)) == -ENOSPC;
+        partitions[i].partition_max_bytes = f->is_probing ? 1 : (int32_t)fetcher_max_bytes(p);
         /* Every fetch is followed at once by a report of the durable end. */
         p->following.streaming = true;
         p->following.requested_in = fetcher->n_fetches;

@@ -8,7 +8,8 @@
  *   - The leader cannot read its log: the records are restored from this node's backup files.
  *   - The store has no room: the records are dropped and requested again later. On the catch-up
  *     stream the chunk is kept instead: it was charged already, and the next might find no room
- *     either. The leader's log start still applies, because retention may be what frees space. */
+ *     either. A full disk keeps no chunk, and asks for single batches. The leader's log start still
+ *     applies, because retention may be what frees space. */
 #include "fetcher_internal.h"
 
 #include <chronik/meta/meta.h>
@@ -102,7 +103,7 @@ static bool append_fetched(struct partition *p, struct bytes records, int64_t hi
         return true;
     }
     p->following.no_room = error == -EAGAIN || error == -ENOSPC;
-    if (p->following.no_room && p->following.fetcher->kind == FETCHER_CATCH_UP &&
+    if (error == -EAGAIN && p->following.fetcher->kind == FETCHER_CATCH_UP &&
         p->replicas->refused_bytes < budget_bytes(p->replicas->memory_bytes, BUDGET_FETCHERS)) {
         p->replicas->refused_bytes += records.len;
         buf_put(&p->following.refused, records.data, records.len);
@@ -289,6 +290,9 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
         apply_leader_state(p, from);
     } else if (handle_records(p, from)) {
         apply_leader_state(p, from);
+        if (p->following.is_probing) {
+            fetcher_request(p);
+        }
         fetcher_choose_stream(p, from->records.view.len, log_end(p->log) - end);
     } else if (p->following.no_room) {
         apply_leader_state(p, from);
