@@ -22,11 +22,12 @@ static void heartbeat_watch(struct meta *meta)
 {
     struct controller *c = &meta->controller;
     const struct image_broker *self = image_broker(meta->image, meta->node_id);
+    bool is_relieved = !c->relief_due; /* the watch sets it again after any change */
     c->now_ns = loop_now_ns(meta->loop);
     if (controller_watch(c, meta->liveness.session_ns)) {
         meta_controller_recheck(meta);
     }
-    if (self != NULL && self->impairment != IMPAIRMENT_NONE && !c->relief_due) {
+    if (self != NULL && self->impairment != IMPAIRMENT_NONE && is_relieved) {
         meta_resign_to_unimpaired(meta);
     }
 }
