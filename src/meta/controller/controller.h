@@ -151,10 +151,13 @@ struct controller {
     bool hands_over;   /* a move waits until a departing leader has learned of its successor */
     int32_t *overdue;  /* brokers that have been absent for too long (auto_reassign.c) */
     size_t n_overdue;
-    uint64_t watched_ns;  /* when controller_watch() last ran; 0: never */
-    bool relief_due;      /* an impaired broker may have partitions left to give up */
-    bool relief_waits;    /* it stays in an ISR until it has learned of its successor */
-    uint64_t relieved_at; /* the image's index at the last scan for such partitions */
+    uint64_t watched_ns;          /* when controller_watch() last ran; 0: never */
+    bool relief_due;              /* an impaired broker may have partitions left to give up */
+    bool relief_waits;            /* it stays in an ISR until it has learned of its successor */
+    uint64_t relieved_at;         /* the image's index at the last scan for such partitions */
+    int32_t slow_node;            /* the node that was last set aside as slow */
+    uint64_t slow_ns;             /* when it last was; 0: never */
+    uint64_t slowness_excused_ns; /* until then, no node is set aside as slow */
 };
 
 /* Clears the volatile state; call it when this node becomes the controller or ceases to be. */

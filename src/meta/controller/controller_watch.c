@@ -7,6 +7,8 @@
 
 #include "triage.h"
 
+#include <chronik/io/timer.h>
+
 static void watch_begin(struct node_watch *w, const struct image_broker *b)
 {
     enum impairment impairment = (enum impairment)b->impairment;
@@ -122,19 +124,38 @@ static bool watch_is_full(const struct controller *c, struct node_watch *w,
     return was_full || c->now_ns >= w->full_since_ns + session_ns;
 }
 
+/* Returns true if the node has become slow in place of another node. The delay then comes from the
+ * load that it has inherited, and would follow that load to every node. */
+static bool watch_delay_has_moved(struct controller *c, int32_t id)
+{
+    if (c->slow_ns != 0 && c->slow_node != id &&
+        c->now_ns < c->slow_ns + WATCH_SUCCESSION_S * NS_PER_S) {
+        c->slowness_excused_ns = c->now_ns + WATCH_EXCUSE_S * NS_PER_S;
+        return true;
+    }
+    c->slow_node = id;
+    c->slow_ns = c->now_ns;
+    return false;
+}
+
 static void watch_judge(struct controller *c, uint64_t session_ns)
 {
     struct config_layers layers = controller_layers(c);
     struct triage_node *nodes = mem_zalloc_array(c->n_nodes, sizeof *nodes);
     size_t n = watch_gather(c, session_ns, nodes);
+    uint32_t slow_ms = (uint32_t)config_number(&layers, SETTING_CHRONIK_SLOW_NODE_MS);
     struct triage_verdict verdict =
-        triage_delays(nodes, n, (uint32_t)config_number(&layers, SETTING_CHRONIK_SLOW_NODE_MS));
+        triage_delays(nodes, n, c->now_ns >= c->slowness_excused_ns ? slow_ms : 0);
     bool has_new = false;
     for (size_t i = 0; i < n; i++) {
         struct controller_node *node = controller_find_node(c, nodes[i].id);
         struct node_watch *w = &node->watch;
         bool is_full = watch_is_full(c, w, nodes, n, session_ns);
         enum impairment delayed = watch_suspect(c, node, verdict, session_ns);
+        if (impairment_is_slowness(delayed) && watch_delay_has_moved(c, node->id)) {
+            delayed = IMPAIRMENT_NONE;
+            w->suspicion_ms = 0;
+        }
         w->impairment = is_full ? IMPAIRMENT_FULL_DISK : delayed;
         has_new |= node->id == verdict.culprit && w->impairment > IMPAIRMENT_FULL_DISK;
     }

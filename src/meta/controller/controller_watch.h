@@ -17,6 +17,8 @@ struct decision;
 
 enum {
     WATCH_PERSIST_MS = 6000,
+    WATCH_SUCCESSION_S = 30,    /* if another node becomes slow this soon, the load is the cause */
+    WATCH_EXCUSE_S = 600,       /* and slowness is then ignored for this long */
     WATCH_PROBATION_DELAYS = 6, /* the first probation, in chronik.leader.rebalance.delay.ms */
     WATCH_DOUBLINGS_MAX = 5,
     WATCH_FORGIVE_S = 3600, /* without an outage, after which the earlier outages do not count */

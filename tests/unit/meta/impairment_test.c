@@ -141,6 +141,23 @@ static void a_second_slow_node_replaces_the_first(void **state)
     end(&t);
 }
 
+static void a_delay_that_follows_the_leadership_moves_it_only_once(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    for (unsigned passed_ms = 0; passed_ms < 5 * WATCH_PERSIST_MS; passed_ms += TICK_MS) {
+        for (int32_t id = 1; id <= N; id++) {
+            vitals[id].loop_ms = id == partition()->leader ? 400 : 0;
+        }
+        pass_ms(TICK_MS);
+    }
+    assert_int_equal(partition()->leader_epoch, 1);
+    for (int32_t id = 1; id <= N; id++) {
+        assert_int_equal(image_broker(t.image, id)->impairment, IMPAIRMENT_NONE);
+    }
+    end(&t);
+}
+
 static void nothing_moves_below_the_level(void **state)
 {
     (void)state;
@@ -243,6 +260,7 @@ int main(void)
         cmocka_unit_test(no_isr_falls_below_its_minimum),
         cmocka_unit_test(slowness_leaves_two_replicas),
         cmocka_unit_test(a_second_slow_node_replaces_the_first),
+        cmocka_unit_test(a_delay_that_follows_the_leadership_moves_it_only_once),
         cmocka_unit_test(nothing_moves_below_the_level),
         cmocka_unit_test(each_relapse_doubles_the_probation),
         cmocka_unit_test(a_culprit_is_far_slower_than_all_other_nodes),
