@@ -27,8 +27,8 @@ enum { LIFE_TOPICS_MAX = 4, LIFE_PRODUCERS_MAX = 60, LIFE_GROUPS_MAX = 2, LIFE_C
 
 enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes, and so the ballast */
 
-/* With the smallest tail cache, each append waits until the segment files have the append before it,
- * and a slow disk takes almost no writes. */
+/* With the smallest tail cache, each append waits until the segment files have the append before
+ * it, and a slow disk takes almost no writes. */
 enum { LIFE_LARGE_TAIL_BYTES = 8 << 20 };
 
 /* The optional parts of a life. A seed draws a set of them, unless the options name the set. */

@@ -56,7 +56,7 @@ struct vitals {
     uint32_t disk_ms;    /* the longest write that appends have waited for */
     uint32_t loop_ms;    /* the longest delay of a timer */
     uint32_t written_kb; /* appended to the logs */
-    /* The worst links, the worst first. Whichever node is impaired, one of them avoids that node. */
+    /* The worst links, the worst first. Whichever node is impaired, one link avoids that node. */
     struct vitals_link links[2];
 };
 

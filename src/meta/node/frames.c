@@ -17,7 +17,7 @@
  *   reply        1 index uint64 of the image; 9 id uint64 of the Raft replica, 0 if none; 17 size
  *                uint64 of the log directory's file system, 25 its free bytes; 33 uint8 1: the
  *                replica is empty and waits to be added; 34 size uint64 of all logs; 42 vitals.
- *                Older releases end before the vitals, or only observers reply, with the first field
+ *                Older releases omit the vitals, or only observers reply, with the first field
  *   vitals       0 room uint8, 1 disk_ms uint32, 5 loop_ms uint32, 9 written_kb uint32; 13 for each
  *                of two links its peer int32, delay_ms uint32, and uint8 1: it is broken
  *
