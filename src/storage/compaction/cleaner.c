@@ -449,7 +449,7 @@ void cleaner_checkpointed(struct store *store)
     if (cleaner == NULL) {
         return;
     }
-    cleaner->replayed_round++;
+    cleaner->replayed_round += !cleaner->takes_all; /* else that round might never end */
     if (cleaner->run == NULL) {
         /* An outdated time would set delete horizons too early. */
         uint64_t passed_ms = (loop_now_ns(store->loop) - cleaner->config_ns) / NS_PER_MS;
