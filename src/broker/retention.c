@@ -96,7 +96,8 @@ void broker_retention_consider(struct broker *broker)
     uint64_t now_ns = loop_now_ns(broker->loop);
     bool is_lowered = broker->replicas.has_lowered_retention;
     broker->replicas.has_lowered_retention = false;
-    if (!timer_is_set(&retention->timer) || !(is_lowered || disk_is_full(&broker->replicas))) {
+    if (!timer_is_set(&retention->timer) || now_ns < retention->held_ns ||
+        !(is_lowered || disk_is_full(&broker->replicas))) {
         return;
     }
     if (is_lowered) {
@@ -203,7 +204,9 @@ void broker_retention_start(struct broker *broker)
     trusted_clock_resume(&broker->retention.clock, store_clock_wait(broker->store));
     int64_t delay_ms = config_number(&config, SETTING_LOG_INITIAL_TASK_DELAY_MS);
     int64_t interval_ms = config_number(&config, SETTING_LOG_RETENTION_CHECK_INTERVAL_MS);
-    if (config_set_get(config.file, text_of("log.initial.task.delay.ms")) == NULL) {
+    bool is_explicit = config_set_get(config.file, text_of("log.initial.task.delay.ms")) != NULL;
+    broker->retention.held_ns = is_explicit ? loop_now_ns(broker->loop) + ms_to_ns(delay_ms) : 0;
+    if (!is_explicit) {
         delay_ms = min_i64(delay_ms, interval_ms);
     } else if (ms_to_ns(delay_ms) < NS_PER_S && directories_count_logs(broker) == 0) {
         /* A punctual first pass would find nothing, and a late pass would delete new records. */

@@ -14,6 +14,7 @@ struct broker_retention {
     struct timer timer;   /* the next check of segments or producers */
     uint64_t due_ns;      /* the next check of segments */
     uint64_t first_ns;    /* the earliest time of any check */
+    uint64_t held_ns;     /* the end of a configured initial delay, which nothing shortens */
     unsigned n_urgent;    /* passes that do not wait for log.retention.check.interval.ms */
     struct timer cleaner; /* log.cleaner.backoff.ms */
     struct trusted_clock clock;
