@@ -515,13 +515,11 @@ static int groups_compare_commits(const void *a, const void *b)
                : (first->partition > second->partition) - (first->partition < second->partition);
 }
 
-bool groups_read(struct admin *admin, const struct topics *topics, struct groups *groups)
+static void groups_read_members(struct admin *admin, const struct metadata_response *metadata,
+                                struct groups *groups)
 {
-    uint64_t n_errors = admin->n_errors;
-    const struct metadata_response *metadata = topics->metadata;
     struct client_call **members =
         arena_zalloc_array(&admin->arena, (size_t)metadata->n_brokers, sizeof *members);
-    struct client_call **offsets = arena_zalloc_array(&admin->arena, groups->n, sizeof *offsets);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         members[i] = groups_request_members(admin, groups, metadata->brokers[i].node_id);
     }
@@ -532,11 +530,19 @@ bool groups_read(struct admin *admin, const struct topics *topics, struct groups
     groups_describe_others(admin, groups, &wire_consumer_group_describe);
     groups_describe_others(admin, groups, &wire_streams_group_describe);
     groups_describe_others(admin, groups, &wire_share_group_describe);
+}
+
+bool groups_read(struct admin *admin, const struct topics *topics, struct groups *groups)
+{
+    uint64_t n_errors = admin->n_errors;
+    unsigned n_retries = 0;
+    struct client_call **offsets = arena_zalloc_array(&admin->arena, groups->n, sizeof *offsets);
+    groups_read_members(admin, topics->metadata, groups);
     for (size_t i = 0; i < groups->n; i++) {
         offsets[i] = groups_request_offsets(admin, &groups->items[i]);
     }
     admin_wait(admin);
-    for (size_t i = 0, n_retries = 0; i < groups->n; i++) {
+    for (size_t i = 0; i < groups->n; i++) {
         struct group *group = &groups->items[i];
         if (group_is_share(group)) {
             groups_read_start_offsets(admin, group, offsets[i]);
@@ -554,6 +560,9 @@ bool groups_read(struct admin *admin, const struct topics *topics, struct groups
             qsort(group->commits, (size_t)group->n_commits, sizeof *group->commits,
                   groups_compare_commits);
         }
+    }
+    if (n_retries > 0) { /* that node has refused to describe the members too */
+        groups_read_members(admin, topics->metadata, groups);
     }
     return admin->n_errors == n_errors;
 }

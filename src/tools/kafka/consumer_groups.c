@@ -172,9 +172,17 @@ bool consumer_groups_read(struct kafka *k, struct topics *topics, struct groups 
     for (size_t at = 0; (name = kafka_next(k, "group", &at)) != NULL;) {
         names[n++] = name;
     }
-    return (kafka_has(k, "all-groups") ? consumer_groups_list_all(k, topics->metadata, groups)
-                                       : groups_find(&k->admin, names, n, groups)) &&
-           groups_read(&k->admin, topics, groups);
+    bool ok = (kafka_has(k, "all-groups") ? consumer_groups_list_all(k, topics->metadata, groups)
+                                          : groups_find(&k->admin, names, n, groups)) &&
+              groups_read(&k->admin, topics, groups);
+    for (size_t i = 0; ok && i < groups->n; i++) {
+        const struct group *group = &groups->items[i];
+        ok = group->error == KAFKA_NONE;
+        if (!ok) {
+            admin_refused(&k->admin, "group", group->id, group->error, TEXT_NULL);
+        }
+    }
+    return ok;
 }
 
 /* ---- describe ---------------------------------------------------------------------------------*/

@@ -38,6 +38,9 @@ static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct group
               groups_find_named(&ctl->admin, topics->metadata, ctl_names(ctl), groups) &&
               groups_read(&ctl->admin, topics, groups) && ctl->shell.code == CTL_OK;
     for (size_t i = 0; ok && i < groups->n; i++) {
+        if (groups->items[i].error != KAFKA_NONE) {
+            ctl_refused(ctl, "group", groups->items[i].id, groups->items[i].error, TEXT_NULL);
+        }
         group_is_idle(ctl, &groups->items[i]);
     }
     return ok && ctl->shell.code == CTL_OK;
@@ -188,10 +191,6 @@ void run_group_delete(struct ctl *ctl)
     }
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
-        if (group->error != KAFKA_NONE) {
-            ctl_refused(ctl, "group", group->id, group->error, TEXT_NULL);
-            continue;
-        }
         if (group_is_missing(group)) { /* the others go all the same */
             if (!args_has(&ctl->args, FLAG_IF_EXISTS)) {
                 ctl_refused(ctl, "group", group->id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
