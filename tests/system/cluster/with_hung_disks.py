@@ -66,9 +66,13 @@ def a_node_whose_disk_hangs_gives_up_its_leaderships(test):
                 waits = pool.submit(wire.produce, connection, "topic", led[0], wire.batch(b"hung"))
                 test.ms_until_others_lead(victim, led)
                 test.note("others lead after %.0f ms", (time.monotonic() - begin) * 1000)
-                error, _ = waits.result()
-                if error != REQUEST_TIMED_OUT:  # it may be written: others may have it
-                    raise Failed("a node whose disk hangs answered %d" % error)
+                # Other nodes may have the batch, so its outcome must be left open.
+                if not isinstance(waits.exception(), OSError) or \
+                        isinstance(waits.exception(), TimeoutError):
+                    error, _ = waits.result()
+                    if error != REQUEST_TIMED_OUT:
+                        raise Failed("a node whose disk hangs answered %d" % error)
+            with cluster.connect(victim) as connection:
                 error, _ = wire.produce(connection, "topic", led[0], wire.batch(b"hung"))
                 if error != NOT_LEADER_OR_FOLLOWER:
                     raise Failed("the next producer was answered with %d" % error)
