@@ -189,7 +189,7 @@ static uint64_t slow_down_until_a_lease_lapses(struct node *nodes, unsigned n,
             for (unsigned k = 0; slowness == SLOW_NETWORK && k < n; k++) {
                 network_impair(
                     &node->machine, &nodes[k].machine,
-                    &(struct impairment){ .until_ns = UINT64_MAX, .delay_ns = delay_ns / 2 });
+                    &(struct path_fault){ .until_ns = UINT64_MAX, .delay_ns = delay_ns / 2 });
             }
         }
         world_run(world->now_ns + NS_PER_MS);
