@@ -5,6 +5,8 @@
 #include "base.h"
 #include "snapshots.h"
 
+#include <chronik/io/timer.h>
+
 struct store;
 struct log;
 
