@@ -184,7 +184,8 @@ static void a_refused_item_has_no_row(void **state)
            "{\"partition\":\"orders-0\",\"error\":\"POLICY_VIOLATION\"");
     expect_none(&s.printed, "\"then\":3");
     type(&s, "topic trim orders --before end --yes --json");
-    expect(&s, CTL_OK, &s.printed, "\"partition\":0,\"now\":0,\"then\":3,\"records\":3}");
+    expect(&s, CTL_OK, &s.printed,
+           "\"partition\":0,\"now\":0,\"then\":3,\"records\":3,\"frees_bytes\":null}");
     end(&s);
 }
 
