@@ -300,4 +300,16 @@ MUTANTS = {
         "",
         "scripted", "rejoin_after_registration",
     ),
+    "impaired-leaves-a-minimal-isr (5)": (
+        "src/meta/impairment.c",
+        "n_unimpaired >= max_u64(need, ",
+        "n_unimpaired >= max_u64(need - 1, ",
+        "meta-impairment_test", "no_isr_falls_below_its_minimum",
+    ),
+    "impaired-slowness-leaves-one-replica (5)": (
+        "src/meta/impairment.c",
+        "impairment_is_slowness(impairment) ? 2 : 1",
+        "1",
+        "meta-impairment_test", "slowness_leaves_two_replicas",
+    ),
 }

@@ -98,9 +98,15 @@ MUTANTS = {
     ),
     "sequence-history-has-no-bound (11)": (
         "src/storage/producer_pool.c",
-        "pool_follow_history(&table->pooled, p->last_timestamp);",
-        "table->pooled.clock_ms = pool_now_ms(pool);",
+        "pool_date_producers(table, false);",
+        "",
         "replica-producer_pool_test", "history_after_a_restart_leaves_room_for_new_producers",
+    ),
+    "sequence-a-restart-ages-producers (11)": (
+        "src/storage/producer_pool.c",
+        "pool_date_producers(table, true);",
+        "pool_date_producers(table, false);",
+        "replica-producer_pool_test", "a_restart_leaves_producers_with_old_timestamps_active",
     ),
     "sequence-memory-has-no-bound (11)": (
         "src/replica/sequence_rule.c",
