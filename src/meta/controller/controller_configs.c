@@ -172,14 +172,24 @@ static void add_assumed_configs(const struct image_topic *topic,
     }
 }
 
-/* Eligible replicas have what was acknowledged under the old min.insync.replicas; the new value may
- * be lower. */
-static void forget_eligible(struct controller *c, struct decision *d,
-                            const struct meta_change_configs_request_resource *changed)
+static struct text agreed_min_isr(const struct controller *c)
+{
+    return image_config(image_configs(c->image, IMAGE_AGREED, text_of("")), text_of(MIN_ISR));
+}
+
+/* Eligible replicas have what was acknowledged under the old min.insync.replicas. A deleted value
+ * counts as 1, because the same request may lower the default. So does any value while each node
+ * goes by its own file. */
+static void review_eligible(struct controller *c, struct decision *d, struct text topic,
+                            struct text value)
 {
     struct elector e;
+    int64_t min_isr;
+    if (agreed_min_isr(c).data == NULL || value.data == NULL || !text_to_i64(value, &min_isr)) {
+        min_isr = 1;
+    }
     controller_elector(c, d, &e);
-    elector_forget_eligible(&e, changed->type == IMAGE_TOPIC ? changed->name : TEXT_NULL);
+    elector_review_eligible(&e, topic, (int32_t)min_isr);
     controller_add_changes(c, d, &e);
 }
 
@@ -224,10 +234,9 @@ static void change_resource(struct controller *c, struct decision *d,
     const struct image_topic *adopted = adopted_topic(c, asked);
     size_t n_assumed = adopted != NULL ? image_topic_configs(adopted)->n : 0;
     command.changes = arena_zalloc_array(d->arena, changes.n + n_assumed, sizeof *command.changes);
-    bool concerns_eligible = false, adds = false;
+    bool adds = false;
     for (size_t i = 0; i < changes.n; i++) {
         adds |= changes.items[i].value.data != NULL;
-        concerns_eligible |= text_is(changes.items[i].name, MIN_ISR);
         c->balance_soon |= leader_racks_depend_on(changes.items[i].name);
         /* With this change, replicas may become electable. */
         c->election_due |= text_is(changes.items[i].name, "unclean.leader.election.enable");
@@ -243,8 +252,11 @@ static void change_resource(struct controller *c, struct decision *d,
         return;
     }
     decision_add(d, COMMAND_CHANGE_CONFIGS, item, &command);
-    if (concerns_eligible) {
-        forget_eligible(c, d, asked);
+    for (size_t i = 0; i < changes.n; i++) {
+        if (text_is(changes.items[i].name, MIN_ISR)) {
+            review_eligible(c, d, asked->type == IMAGE_TOPIC ? asked->name : TEXT_NULL,
+                            changes.items[i].value);
+        }
     }
 }
 
@@ -272,14 +284,11 @@ enum decide_result decide_change_configs(struct controller *c, const void *in, s
 /* ---- settings of the files --------------------------------------------------------------------*/
 
 /* The controller's file wins, so a value that is rolled out node by node takes effect at the latest
- * when the last node has it. Eligible replicas were determined under the old value, and are cleared
- * in the same entry. */
+ * when the last node has it. The eligible replicas are reviewed in the same entry. */
 void controller_sync_min_isr(struct controller *c, struct decision *d)
 {
     const struct config_layers own = { .file = c->file };
-    struct elector e;
-    struct text now =
-        image_config(image_configs(c->image, IMAGE_AGREED, text_of("")), text_of(MIN_ISR));
+    struct text now = agreed_min_isr(c);
     struct command_change_configs_change change = {
         .name = text_of(MIN_ISR),
         .value = arena_printf(d->arena, "%lld",
@@ -292,9 +301,7 @@ void controller_sync_min_isr(struct controller *c, struct decision *d)
         .type = IMAGE_AGREED, .name = text_of(""), .changes = &change, .n_changes = 1
     };
     decision_add(d, COMMAND_CHANGE_CONFIGS, -1, &command);
-    controller_elector(c, d, &e);
-    elector_forget_eligible(&e, TEXT_NULL);
-    controller_add_changes(c, d, &e);
+    review_eligible(c, d, TEXT_NULL, change.value);
 }
 
 void controller_remember_defaults(struct controller *c, struct decision *d)

@@ -765,15 +765,18 @@ void elector_elect_leaderless(struct elector *e)
     }
 }
 
-void elector_forget_eligible(struct elector *e, struct text name)
+void elector_review_eligible(struct elector *e, struct text name, int32_t min_isr)
 {
+    check(min_isr >= 1);
+    e->defaults.min_insync_replicas = min_isr;
     for (size_t t = 0; t < image_topic_count(e->image); t++) {
         const struct image_topic *topic = image_topic_at(e->image, t);
         bool meant = name.data == NULL || text_is(name, topic->name);
         for (int32_t i = 0; i < topic->n_partitions && meant; i++) {
-            if (topic->partitions[i].n_isr > 0 && topic->partitions[i].n_elr > 0) {
+            if (topic->partitions[i].n_elr > 0) {
                 struct plan plan = plan_for(e, topic, i);
-                plan.elr.n = 0;
+                plan.min_isr = name.data != NULL ? min_isr : plan.min_isr;
+                update_eligible(e, &plan);
                 elector_propose(e, &plan);
             }
         }

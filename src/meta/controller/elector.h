@@ -181,10 +181,10 @@ void elector_unfence(struct elector *e, int32_t broker);
 
 void elector_elect_leaderless(struct elector *e);
 
-/* Clears the eligible replicas of partitions with in-sync replicas, because min.insync.replicas may
- * have fallen and they could miss acknowledged records. For one topic, or all if `topic` is
- * null. */
-void elector_forget_eligible(struct elector *e, struct text topic);
+/* min.insync.replicas becomes at least `min_isr`, for one topic or, if `topic` is null, for the
+ * topics without their own value. Clears the eligible replicas of each partition whose ISR may then
+ * acknowledge records without them. */
+void elector_review_eligible(struct elector *e, struct text topic, int32_t min_isr);
 
 /* A broker is about to stop: other replicas take over where they can. */
 void elector_stop(struct elector *e, int32_t broker);

@@ -365,6 +365,24 @@ static void a_cluster_goes_by_one_min_insync_replicas(void **state)
     end(&t);
 }
 
+static void eligible_replicas_stay_while_the_isr_stays_too_small(void **state)
+{
+    (void)state;
+    struct decide_case t;
+    begin(&t, 3, NULL);
+    raise_level(&t);
+    while (does_duty(&t)) {
+    }
+    leave_eligible(&t);
+    set(&t, IMAGE_BROKER, "", "min.insync.replicas", CONFIG_SET, "3");
+    set(&t, IMAGE_TOPIC, "t", "min.insync.replicas", CONFIG_SET, "2");
+    set(&t, IMAGE_BROKER, "", "min.insync.replicas", CONFIG_SET, "1"); /* "t" has its own value */
+    assert_elr(partition_of(t.image, "t", 0), "2");
+    set(&t, IMAGE_TOPIC, "t", "min.insync.replicas", CONFIG_DELETE, "");
+    assert_elr(partition_of(t.image, "t", 0), "");
+    end(&t);
+}
+
 static void an_unclean_election_follows_when_it_is_allowed(void **state)
 {
     static const char *const RESOURCES[] = { "t", "" };
@@ -780,6 +798,7 @@ int main(void)
         cmocka_unit_test(all_that_are_gone_are_fenced_in_one_entry),
         cmocka_unit_test(a_lone_voter_waits_for_others_before_it_fences_itself),
         cmocka_unit_test(a_cluster_goes_by_one_min_insync_replicas),
+        cmocka_unit_test(eligible_replicas_stay_while_the_isr_stays_too_small),
         cmocka_unit_test(an_unclean_election_follows_when_it_is_allowed),
         cmocka_unit_test(preferred_leaders_lead_again_when_it_is_time),
         cmocka_unit_test(where_logs_end_decides_after_a_cut),
