@@ -76,6 +76,7 @@ chronik_layer(meta
     controller/controller_users.c
     controller/controller_watch.c
     controller/elector.c
+    controller/elector_choice.c
     controller/elector_directories.c
     controller/elector_moves.c
     controller/kafka_brokers.c

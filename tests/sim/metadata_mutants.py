@@ -2,16 +2,22 @@
 
 MUTANTS = {
     "elects-out-of-the-in-sync-set (16)": (
-        "src/meta/controller/elector.c",
+        "src/meta/controller/elector_choice.c",
         "plan->leader = plan_first_serving(e, plan, &plan->isr);",
         "plan->leader = plan_first_serving(e, plan, NULL);",
         "meta-elector_test", "members_that_leave_a_set_below_the_minimum_stay_eligible",
     ),
     "one-that-is-eligible-too-long (16)": (
-        "src/meta/controller/elector.c",
-        "        if (plan->recovery == IMAGE_RECOVERING || is_large_enough(e, plan)) {",
+        "src/meta/controller/elector_choice.c",
+        "        if (plan->recovery == IMAGE_RECOVERING || plan_has_enough(e, plan)) {",
         "        if (undecided || plan->isr.n > IMAGE_REPLICAS_MAX) {",
         "meta-elector_test", "with_a_minimum_of_one_only_the_last_leader_is_eligible",
+    ),
+    "eligible-beside-a-lowered-minimum (16)": (
+        "src/meta/controller/elector.c",
+        "plan.min_isr = name.data != NULL ? min_isr : plan.min_isr;",
+        "plan.min_isr = name.data == NULL ? min_isr : plan.min_isr;",
+        "meta-controller_test", "eligible_replicas_stay_while_the_isr_stays_too_small",
     ),
     "a-deposed-controller-refuses (1)": (
         "src/meta/node/queue.c",

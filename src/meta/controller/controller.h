@@ -41,6 +41,7 @@
  *   moves.c                  which replicas move next, and why
  *   move_brokers.c           the view of brokers that moves.c uses
  *   elector.c                leader election
+ *   elector_choice.c         which replica may lead
  *   elector_directories.c    elections when log directories fail or are lost
  *   elector_moves.c          the steps of a reassignment */
 #ifndef CHRONIK_SRC_META_CONTROLLER_CONTROLLER_H

@@ -39,6 +39,9 @@ struct plan plan_for(const struct elector *e, const struct image_topic *topic, i
  * (isr.c). */
 unsigned plan_need(const struct elector *e, const struct plan *plan, unsigned n, unsigned n_adding);
 
+/* Returns true if the planned ISR is large enough to acknowledge writes. */
+bool plan_has_enough(const struct elector *e, const struct plan *plan);
+
 /* Returns true if the broker serves, as far as the elector knows. */
 bool elector_serves(const struct elector *e, int32_t id);
 
@@ -66,6 +69,16 @@ int32_t plan_first_serving(const struct elector *e, const struct plan *plan,
 
 /* Chooses a leader, unless the current one can stay; elector.h has the order. */
 void plan_elect(struct elector *e, struct plan *plan);
+
+/* Drops the eligible replicas whose logs end below the leader's high watermark. */
+void plan_drop_outdated(struct elector *e, struct plan *plan, const struct elector_brokers *brokers);
+
+/* Returns the least leader epoch that the change must begin, or 0 if the next epoch will do. */
+int32_t plan_min_leader_epoch(const struct elector *e, const struct plan *plan);
+
+/* Returns -1 if the new leader's process has run since it was in the ISR. Otherwise the election
+ * trusts a disk, and this returns the first leader epoch whose records that disk may lack. */
+int32_t plan_disk_last_epoch(const struct elector *e, const struct plan *plan);
 
 /* Returns true if the broker may still consider itself the leader. A broker that does not serve no
  * longer does. */
@@ -113,6 +126,14 @@ static inline void elector_drop(struct elector_set *set, int32_t id)
 static inline bool is_among(const struct elector_brokers *brokers, int32_t id)
 {
     return image_has(brokers->ids, (unsigned)brokers->n, id);
+}
+
+static inline void elector_put(struct elector_brokers *brokers, int32_t id)
+{
+    if (!is_among(brokers, id)) {
+        brokers->ids = mem_grow(brokers->ids, &brokers->cap, brokers->n + 1, sizeof *brokers->ids);
+        brokers->ids[brokers->n++] = id;
+    }
 }
 
 #endif

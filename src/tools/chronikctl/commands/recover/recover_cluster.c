@@ -78,7 +78,7 @@ static void recover_plan_advice(struct recovery *r, enum action action, const st
 
 /* ---- nodes and partitions ---------------------------------------------------------------------*/
 
-/* Orders copies as the controller does in an unclean election (meta/controller/elector.c). */
+/* Orders copies as the controller does in an unclean election (elector_choice.c). */
 static bool recover_copy_wins(const struct replica_copy *a, const struct replica_copy *b)
 {
     if (a->log.is_eligible != b->log.is_eligible) {
