@@ -26,6 +26,8 @@ from network import Network, leave_host_network
 
 PACKAGES = {"disks": "e2fsprogs mount", "network": "iproute2 iptables", "clocks": "libfaketime",
             "strace": "strace"}
+# Under a light load, the optimising compilers of three JVMs would take most of a small machine.
+LIGHT_JVM = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]
 
 
 class Stage(contextlib.ExitStack):
@@ -84,6 +86,8 @@ class Stage(contextlib.ExitStack):
             self._add_store()
         if self.options.kafka and self.options.sick:
             self.cluster = KafkaCluster(work, {"min.insync.replicas": 2}, self.network, self.data)
+            for broker in self.cluster.nodes.values():
+                broker.jvm = LIGHT_JVM
         elif self.options.kafka:
             self.cluster = KafkaAlone(work, self.disks.data(1))
         else:
