@@ -177,6 +177,11 @@ void client_pass_over(const struct client_call *call)
     call->client->preferred = (call->at + 1) % call->client->n_nodes;
 }
 
+void client_prefer(const struct client_call *call)
+{
+    call->client->preferred = call->at;
+}
+
 static void client_send_to(struct client_call *call, size_t at)
 {
     call->at = at;

@@ -148,6 +148,9 @@ void client_begin(struct client *client, struct client_call *call);
 /* Makes the next call for any broker begin at the address after the one that ended this call. */
 void client_pass_over(const struct client_call *call);
 
+/* Makes the next call for any broker begin at the address that ended this call. */
+void client_prefer(const struct client_call *call);
+
 /* Gives a call that has just begun another timeout than the client's. */
 void client_set_timeout(struct client_call *call, uint64_t timeout_ns);
 

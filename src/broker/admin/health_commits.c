@@ -57,6 +57,9 @@ void health_check_commits(struct health_report *report)
     struct arena *arena = report->arena;
     struct commits_stall stalls[COMMITS_CAUSES_MAX];
     size_t n_stalls = 0, n_examined = 0;
+    if (!replicas_hold_lease(&broker->replicas)) {
+        return; /* the followers may have turned to another leader */
+    }
     list_each (it, &broker->replicas.uncommitted) {
         const struct partition *p = container_of(it, struct partition, uncommitted);
         if (loop_now_ns(broker->loop) - p->waiting_since_ns < COMMITS_STALL_S * NS_PER_S ||

@@ -33,6 +33,7 @@ struct node_view {
     int64_t cordoned_total, cordoned_free; /* the cordoned parts of `total` and `free` */
 
     struct text start_awaits; /* set by the status checks if the node is starting */
+    bool is_set_aside;        /* set by the status checks */
 };
 
 struct cluster_view {

@@ -492,6 +492,8 @@ static void status_check_replicas(struct status *s)
                 buf_printf(&s->what, node->is_removed ? "was removed" : "is offline");
             } else if (node->disk_error != KAFKA_NONE) {
                 buf_printf(&s->what, "has a failed disk");
+            } else if (node->is_set_aside) {
+                buf_printf(&s->what, "is set aside");
             } else {
                 buf_printf(&s->what, "is catching up");
                 is_copying = true;
@@ -649,7 +651,9 @@ static void status_check_lag(struct status *s)
         buf_printf(&s->what, "no group is behind");
     }
     status_put(s, "lag", STATUS_OK, most);
-    status_check_offsets(s, &groups);
+    if (s->view.controller >= 0) { /* else the ends may be those of replaced leaders */
+        status_check_offsets(s, &groups);
+    }
 }
 
 static void status_check_level(struct status *s)
@@ -756,6 +760,9 @@ static bool status_find_serving(struct ctl *ctl, struct buf *fault)
             is_unsupported ? NULL : admin_response(&ctl->admin, call);
         if (health == NULL || health->error != KAFKA_NONE || health->waiting_for.len == 0) {
             buf_clear(fault);
+            if (health != NULL && health->error == KAFKA_NONE) {
+                status_leave_fenced(ctl, health);
+            }
             return is_unsupported || health != NULL;
         }
         if (i == 0) {

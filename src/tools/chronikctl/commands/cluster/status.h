@@ -44,6 +44,10 @@ bool status_examine(struct ctl *ctl, struct cluster_view *view, struct findings 
  * serve keeps its leaderships. */
 void status_name_led(struct status *s, int32_t node);
 
+/* A node without a lease may have outdated metadata. If `report` comes from such a node, this
+ * leaves the client at a node that has a lease, if there is any. */
+void status_leave_fenced(struct ctl *ctl, const struct describe_health_response *report);
+
 /* Collects the nodes' reports, and adds a row if one is missing. Apache Kafka and older releases
  * have no DescribeHealth: then its checks are left out. */
 void status_check_reports(struct status *s);

@@ -190,6 +190,44 @@ static struct client_call *status_request_report(struct ctl *ctl, const struct c
     return call;
 }
 
+/* Returns true if the report names the problem, for that node unless `node` is -1. */
+static bool status_report_has(const struct describe_health_response *report, enum problem problem,
+                              int32_t node)
+{
+    for (int32_t i = 0; i < report->n_warnings; i++) {
+        const struct describe_health_response_warning *w = &report->warnings[i];
+        if (w->n_facts > 0 && problem_find(w->facts->problem) == problem &&
+            (node < 0 || w->facts->node == node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void status_leave_fenced(struct ctl *ctl, const struct describe_health_response *report)
+{
+    const struct metadata_response *known = status_report_has(report, PROBLEM_NODE_FENCED, -1)
+                                                ? topics_read_brokers(&ctl->admin)
+                                                : NULL;
+    if (known == NULL) {
+        return;
+    }
+    struct client_call **calls =
+        arena_zalloc_array(&ctl->admin.arena, (size_t)known->n_brokers, sizeof *calls);
+    for (int32_t i = 0; i < known->n_brokers; i++) {
+        calls[i] = admin_begin(&ctl->admin, &wire_describe_health, 0, known->brokers[i].node_id,
+                               &describe_health_request_default);
+        client_set_timeout(calls[i], STATUS_FENCED_MS * NS_PER_MS);
+    }
+    admin_wait(&ctl->admin);
+    for (int32_t i = 0; i < known->n_brokers; i++) {
+        if (status_report_failure(ctl, calls[i]) == NULL &&
+            !status_report_has(calls[i]->response, PROBLEM_NODE_FENCED, -1)) {
+            client_prefer(calls[i]);
+        }
+    }
+}
+
 void status_refresh_reports(struct status *s)
 {
     struct client_call **calls =
@@ -228,6 +266,9 @@ void status_check_reports(struct status *s)
         if (failure == NULL) {
             s->reports[i] = *report;
             s->has_report = true;
+            for (struct node_view *n = s->view.nodes; n < s->view.nodes + s->view.n_nodes; n++) {
+                n->is_set_aside |= status_report_has(report, PROBLEM_NODE_IMPAIRED, n->id);
+            }
         } else if (calls[i]->error == 0 && report->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
             n_denied++;
             if (report->waiting_for.data != NULL && s->view.nodes[i].id == s->view.controller) {
