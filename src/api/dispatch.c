@@ -4,6 +4,7 @@
 
 #include "api/audit/internal.h"
 
+#include <chronik/api/send_away.h>
 #include <chronik/meta/features.h>
 #include <chronik/meta/site.h>
 #include <chronik/coord/coord.h>
@@ -276,14 +277,17 @@ int32_t api_controller(const struct request *request)
     const struct api *api = request->api;
     const struct image *image = meta_image(api->meta);
     const int32_t preferred[] = { meta_controller(api->meta), api->node_id };
+    int32_t avoided = send_away_is_leaving(request) ? api->node_id : -1;
     for (size_t i = 0; i < countof(preferred); i++) {
-        if (api_serves_client(request, image_broker(image, preferred[i]))) {
+        if (preferred[i] != avoided &&
+            api_serves_client(request, image_broker(image, preferred[i]))) {
             return preferred[i];
         }
     }
     for (size_t i = 0; i < image_broker_count(image); i++) {
-        if (api_serves_client(request, image_broker_at(image, i))) {
-            return image_broker_at(image, i)->id;
+        const struct image_broker *b = image_broker_at(image, i);
+        if (b->id != avoided && api_serves_client(request, b)) {
+            return b->id;
         }
     }
     return api->node_id;

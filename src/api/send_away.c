@@ -5,15 +5,26 @@
 #include <chronik/replica/fetch.h>
 #include <chronik/wire/api.h>
 
-enum { SEND_AWAY_WAIT_MS = 100 }; /* of a fetch, for records that cannot come */
+enum {
+    SEND_AWAY_WAIT_MS = 100,    /* of a fetch, for records that cannot come */
+    SEND_AWAY_READER_MS = 2000, /* between the fetches of a client that reads a backlog */
+};
 
 /* A new connection stays open, because a client may give up if it loses its only connection before
- * it has learned of the other brokers. */
+ * it has learned of the other brokers. A connection that reads a backlog stays open as well. */
 static bool send_away_may_close(const struct request *request)
 {
     const struct api_connection *connection = request_connection(request);
-    return connection != NULL &&
-           loop_now_ns(request->api->loop) > connection->traffic.since_ns + NS_PER_S;
+    uint64_t now_ns = loop_now_ns(request->api->loop);
+    return connection != NULL && now_ns > connection->traffic.since_ns + NS_PER_S &&
+           now_ns > connection->fetched_ns + SEND_AWAY_READER_MS * NS_PER_MS;
+}
+
+/* franz-go takes any response as a refresh, and then asks no other node for five seconds. The other
+ * clients ask again at once, and a failed refresh ends a consumer of kafka-python. */
+static bool send_away_refreshes_rarely(const struct api_connection *connection)
+{
+    return connection != NULL && text_starts_with(text_of(connection->login.software), "kgo ");
 }
 
 /* Returns true if the Metadata request is the last of its connection. Some clients have a separate
@@ -32,21 +43,42 @@ static bool send_away_is_due(const struct request *request)
                             : was_refused && !connection_is_own_tool(connection);
 }
 
+bool send_away_is_near(const struct api *api)
+{
+    return !replicas_hold_lease(api->replicas) && !api->replicas->may_be_replaced &&
+           meta_may_go_on_elsewhere(api->meta);
+}
+
 bool send_away_hides_leader(const struct request *request)
 {
-    return request->api->replicas->is_outdated || send_away_is_due(request);
+    const struct metadata_request *in = request->body;
+    const struct api_connection *connection = request_connection(request);
+    bool wants_own_view =
+        in->n_topics <= 0 && connection != NULL && connection_is_own_tool(connection);
+    return (request->api->replicas->is_outdated && !wants_own_view) || send_away_is_due(request);
 }
 
 enum request_outcome send_away_metadata_outcome(const struct request *request)
 {
+    const struct metadata_request *in = request->body;
+    if (request->api->replicas->seems_dead && in->n_topics > 0 &&
+        send_away_refreshes_rarely(request_connection(request))) {
+        return REQUEST_RESET;
+    }
     return send_away_is_due(request) ? REQUEST_LAST : REQUEST_REPLY;
 }
 
 enum request_outcome send_away_coordinator_outcome(const struct request *request)
 {
-    bool closes = request->api->replicas->may_be_replaced && send_away_may_close(request) &&
-                  !connection_is_own_tool(request_connection(request));
-    return closes ? REQUEST_LAST : REQUEST_REPLY;
+    bool closes = send_away_is_leaving(request) && send_away_may_close(request);
+    return closes ? REQUEST_RESET : REQUEST_REPLY;
+}
+
+bool send_away_is_leaving(const struct request *request)
+{
+    const struct api_connection *connection = request_connection(request);
+    return request->api->replicas->may_be_replaced && connection != NULL &&
+           !connection_is_own_tool(connection);
 }
 
 void send_away_limit_fetch(const struct request *request, struct fetch *fetch)
@@ -59,6 +91,8 @@ void send_away_note_fetch(const struct request *request, const struct fetch *fet
 {
     struct api_connection *connection = request_connection(request);
     if (connection != NULL) {
-        connection->has_read_all = fetch->bytes == 0 && !fetch->is_refused;
+        connection->fetched_ns = fetch->bytes > 0 ? loop_now_ns(request->api->loop) : 0;
+        connection->has_read_all =
+            request->api->replicas->may_be_replaced && fetch->bytes == 0 && !fetch->is_refused;
     }
 }

@@ -24,7 +24,8 @@ enum {
     ASK_AGAIN_S = 30,
     DISK_REPORT_S = 5,
     TICKS_BEHIND_MAX = 3,
-    TICKS_WITHOUT_LEASE_MAX = 2
+    TICKS_WITHOUT_LEASE_MAX = 2,
+    TICKS_SEEMING_DEAD = 6,
 };
 
 uint64_t fencing_session_ns(const struct broker *broker)
@@ -53,10 +54,12 @@ void fencing_update(struct broker *broker)
     struct replicas *r = &broker->replicas;
     bool gives_up = fencing_is_stalled(broker) || broker->fencing.asks_for_fence;
     r->lease_until_ns = gives_up ? 0 : broker->lease.until_ns;
-    if (replicas_hold_lease(r)) {
+    if (replicas_hold_lease(r) || broker->meta == NULL || !meta_may_go_on_elsewhere(broker->meta)) {
         broker->fencing.n_ticks_without_lease = 0;
     }
     r->may_be_replaced = broker->fencing.n_ticks_without_lease >= TICKS_WITHOUT_LEASE_MAX;
+    r->seems_dead = r->may_be_replaced && broker->fencing.n_ticks_without_lease <
+                                              TICKS_WITHOUT_LEASE_MAX + TICKS_SEEMING_DEAD;
     r->is_outdated = fencing_is_outdated(broker);
     r->is_handing_over = broker->fencing.has_others &&
                          (broker->state == BROKER_STOPPING || (self != NULL && self->stopping));

@@ -63,6 +63,7 @@ struct api_connection {
     struct traffic_window traffic;
     struct topic_set written, read;
     struct rewinds rewinds;
+    uint64_t fetched_ns;         /* the end of its last fetch, or 0 if that had no records */
     bool has_read_all;           /* see send_away.h */
     bool inspects_groups;        /* it has described or listed groups, as tools do */
     struct list share_sessions;  /* opened by this connection, and ended with it */

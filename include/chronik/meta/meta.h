@@ -513,6 +513,10 @@ void meta_peer_unreachable(struct meta *meta, int32_t peer, bool starts);
  * node's partitions may be about to get other leaders. */
 bool meta_peer_is_suspect(struct meta *meta, int32_t node);
 
+/* Returns false if the other voters are no majority, without those that were last seen to exit.
+ * This is no proof, because a voter may have restarted out of this node's reach. */
+bool meta_may_go_on_elsewhere(const struct meta *meta);
+
 /* ---- observers --------------------------------------------------------------------------------*/
 
 /* The voter's end of a link to an observer: it sends a snapshot, then each entry that it

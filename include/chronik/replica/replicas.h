@@ -58,6 +58,7 @@ struct replicas {
     bool is_handing_over; /* see replicas_are_sure() */
     bool is_outdated;     /* the metadata is known to be stuck, so consumers are refused too */
     bool may_be_replaced; /* it has stayed without a lease: see api/send_away.h */
+    bool seems_dead;      /* in the first seconds of that state */
     bool is_set_aside;    /* the metadata records an impairment of this node */
     /* the directory is not the one that the cluster knew last: its committed records may have been
      * superseded */

@@ -317,9 +317,7 @@ static void fetch_request_end(struct request *request)
         session_close(session->cache, session);
     }
     reply->session_id = session->id;
-    if (request->api->replicas->may_be_replaced) {
-        send_away_note_fetch(request, &state->fetch);
-    }
+    send_away_note_fetch(request, &state->fetch);
     fetch_finish(&state->fetch);
     request_reply(request);
 }

@@ -200,6 +200,12 @@ bool metadata_asks_for_all(const struct request *request)
     return in->n_topics < 0 || (in->n_topics == 0 && request->header.api_version == 0);
 }
 
+static bool metadata_doubts_leader(const struct api *api, int32_t leader)
+{
+    return leader == api->node_id ? send_away_is_near(api)
+                                  : leader >= 0 && meta_peer_is_suspect(api->meta, leader);
+}
+
 /* Adds the current topic's next partition, if any. Returns false if its leader may have died, so
  * that the response waits for the election. */
 static bool metadata_add_partition(struct metadata_state *state)
@@ -217,8 +223,7 @@ static bool metadata_add_partition(struct metadata_state *state)
         }
     } else if (state->is_open) {
         const struct image_partition *partition = &from->partitions[state->partition];
-        state->awaits_election = partition->leader >= 0 &&
-                                 meta_peer_is_suspect(request->api->meta, partition->leader) &&
+        state->awaits_election = metadata_doubts_leader(request->api, partition->leader) &&
                                  loop_now_ns(request->api->loop) < state->election_deadline_ns;
         if (state->awaits_election) {
             return false;

@@ -9,6 +9,8 @@
  * told as INVALID_PRODUCER_EPOCH. */
 #include "handlers.h"
 
+#include <chronik/api/send_away.h>
+
 struct init_state {
     struct producer_id_wait wait;
     struct txn_call call;
@@ -23,7 +25,7 @@ static void producer_id_answer(struct request *request, enum kafka_error error, 
     out->error = (int16_t)txn_error_for(request, error, 4);
     out->producer_id = ok ? id : -1;
     out->producer_epoch = ok ? epoch : -1;
-    request_reply(request);
+    request_finish(request, ok ? REQUEST_REPLY : send_away_coordinator_outcome(request));
 }
 
 static void producer_id_refuse(struct request *request, enum kafka_error error)
@@ -93,6 +95,10 @@ void handle_init_producer_id(struct request *request)
     enum kafka_error refused = authorize_producer(request);
     if (refused != KAFKA_NONE) {
         producer_id_refuse(request, refused);
+        return;
+    }
+    if (send_away_is_leaving(request)) { /* the next block of ids would not come */
+        producer_id_refuse(request, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
         return;
     }
     state->wait.done = got_id;

@@ -232,6 +232,16 @@ bool meta_peer_is_suspect(struct meta *meta, int32_t id)
            loop_now_ns(meta->loop) < peer->disconnected_ns + SUSPECT_MS * NS_PER_MS;
 }
 
+bool meta_may_go_on_elsewhere(const struct meta *meta)
+{
+    unsigned n_running = 0;
+    for (size_t i = 0; i < meta->peers.n; i++) {
+        const struct meta_peer *peer = meta->peers.items[i];
+        n_running += peer->votes && peer->id != meta->node_id && !peer->process_exited;
+    }
+    return 2 * n_running > meta->peers.n_voters;
+}
+
 void meta_peer_opened(struct meta *meta, int32_t id, const struct uuid *incarnation, int16_t level)
 {
     struct meta_peer *peer = meta_peer(meta, id);

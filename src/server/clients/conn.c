@@ -39,6 +39,12 @@ void conn_abort(struct conn *conn)
     stream_close(conn->stream);
 }
 
+void conn_reset(struct conn *conn)
+{
+    conn_pause(conn, PAUSE_CLOSING);
+    stream_reset(conn->stream);
+}
+
 void conn_close_bad_frame(struct conn *conn, const char *what, const struct request_header *header)
 {
     struct server *server = conn->server;

@@ -204,6 +204,10 @@ void conn_abort(struct conn *conn);
 /* The same, with a rate-limited line about `what`. `header` may be NULL. */
 void conn_close_bad_frame(struct conn *conn, const char *what, const struct request_header *header);
 
+/* Like conn_abort(), but the client sees a reset. If a connection ends in order before its first
+ * response, franz-go suspects a missing login and fails the request. */
+void conn_reset(struct conn *conn);
+
 /* Stops reading for `ns`, which does not count as idle time; conn_unmute() ends that early. */
 void conn_mute(struct conn *conn, uint64_t ns);
 void conn_unmute(struct conn *conn);

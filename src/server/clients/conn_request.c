@@ -370,7 +370,7 @@ static enum request_outcome conn_take_replies(struct conn *conn, struct chain *o
 {
     enum request_outcome outcome = REQUEST_OPEN;
     struct list *first;
-    while (outcome != REQUEST_CLOSE && outcome != REQUEST_LAST &&
+    while (outcome != REQUEST_CLOSE && outcome != REQUEST_RESET && outcome != REQUEST_LAST &&
            (first = list_first(&conn->requests)) != NULL) {
         struct request *request = container_of(first, struct request, link);
         size_t before = out->len;
@@ -439,6 +439,10 @@ bool conn_send_replies(struct conn *conn)
     }
     if (outcome == REQUEST_CLOSE) {
         conn_abort(conn);
+        return false;
+    }
+    if (outcome == REQUEST_RESET) {
+        conn_reset(conn);
         return false;
     }
     if (outcome == REQUEST_LAST) {
