@@ -19,13 +19,19 @@ const struct impairment_info *impairment_info(enum impairment impairment)
 }
 
 bool impairment_is_spared(const struct image *image, const struct image_partition *partition,
-                          unsigned need, enum impairment impairment)
+                          unsigned need, const struct image_broker *broker)
 {
+    bool is_slow = impairment_is_slowness((enum impairment)broker->impairment);
+    if (broker->impairment == IMPAIRMENT_NONE ||
+        (is_slow && image_has(partition->adding, partition->n_adding, broker->id))) {
+        return false;
+    }
     unsigned n_unimpaired = 0;
     for (unsigned i = 0; i < partition->n_isr; i++) {
         const struct image_broker *member = image_broker(image, partition->isr[i]);
-        n_unimpaired += member != NULL && member->impairment == IMPAIRMENT_NONE;
+        n_unimpaired +=
+            member != NULL && member->impairment == IMPAIRMENT_NONE &&
+            !(is_slow && image_has(partition->removing, partition->n_removing, member->id));
     }
-    return impairment != IMPAIRMENT_NONE &&
-           n_unimpaired >= max_u64(need, impairment_is_slowness(impairment) ? 2 : 1);
+    return n_unimpaired >= max_u64(need, is_slow ? 2 : 1);
 }

@@ -15,6 +15,7 @@
 #include <chronik/meta/meta.h>
 
 enum {
+    BLOCKED_MS = 1000, /* a node that is set aside as full may have a little room again */
     PROPOSAL_TIMEOUT_MS = 2000,
     PROPOSALS_MAX = 1000,       /* partitions in a request */
     PROPOSALS_IN_FLIGHT = 3000, /* more would only time out in the controller's queue */
@@ -142,6 +143,26 @@ bool isr_is_large_enough(const struct partition *p)
     return p->isr.n_committed >= isr_need(p);
 }
 
+bool isr_is_blocked(const struct partition *p)
+{
+    if (list_empty(&p->uncommitted) ||
+        loop_now_ns(p->replicas->loop) < p->waiting_since_ns + BLOCKED_MS * NS_PER_MS) {
+        return false;
+    }
+    const struct image *image = meta_image(p->replicas->meta);
+    const struct image_partition *state = partition_metadata(p);
+    for (unsigned i = 0; i < p->isr.n_followers && state != NULL; i++) {
+        const struct follower *f = &p->isr.followers[i];
+        const struct image_broker *broker = image_broker(image, f->broker);
+        if (f->in_isr && f->durable_end <= p->high_watermark && broker != NULL &&
+            broker->impairment == IMPAIRMENT_FULL_DISK &&
+            !impairment_is_spared(image, state, isr_need(p), broker)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns true if the follower's broker is active, in the broker epoch in which it fetched (rule 4,
  * KIP-903), its directory is online, and it is not set aside or else is needed. */
 static bool follower_is_current(const struct partition *p, const struct follower *f)
@@ -152,8 +173,7 @@ static bool follower_is_current(const struct partition *p, const struct follower
     return broker != NULL && !broker->fenced && !broker->stopping &&
            broker->epoch == f->broker_epoch &&
            (state == NULL || (image_replica_is_online(broker, state) &&
-                              !impairment_is_spared(image, state, isr_need(p),
-                                                    (enum impairment)broker->impairment)));
+                              !impairment_is_spared(image, state, isr_need(p), broker)));
 }
 
 /* A stalled follower has held the high watermark at its own end. So to come back it also needs the

@@ -69,13 +69,18 @@ static void acknowledge(struct list *waits, int64_t end)
     }
 }
 
-static void fail_waits(struct partition *p, enum kafka_error error)
+static void fail_all(struct list *waits, enum kafka_error error)
 {
     struct list *first;
-    while ((first = list_first(&p->committed_waits)) != NULL ||
-           (first = list_first(&p->durable_waits)) != NULL) {
+    while ((first = list_first(waits)) != NULL) {
         partition_finish(container_of(first, struct produce, link), error);
     }
+}
+
+static void fail_waits(struct partition *p, enum kafka_error error)
+{
+    fail_all(&p->committed_waits, error);
+    fail_all(&p->durable_waits, error);
 }
 
 static void notify_watches(struct partition *p)
@@ -232,6 +237,9 @@ static void partition_advance(struct loop_task *task)
         }
         acknowledge(&p->durable_waits, log_durable_end(p->log));
         acknowledge(&p->committed_waits, p->high_watermark);
+        if (!list_empty(&p->committed_waits) && isr_is_blocked(p)) {
+            fail_all(&p->committed_waits, KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
+        }
     } else if (p->role == PARTITION_FOLLOWER) {
         fetcher_durable_moved(p);
     }

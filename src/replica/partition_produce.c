@@ -59,7 +59,7 @@ enum kafka_error partition_check_append(const struct partition *p, bool committe
     if (error == KAFKA_NONE && remote_refuses_appends(p->remote)) {
         error = KAFKA_KAFKA_STORAGE_ERROR;
     }
-    if (error == KAFKA_NONE && committed && !isr_is_large_enough(p)) {
+    if (error == KAFKA_NONE && committed && (!isr_is_large_enough(p) || isr_is_blocked(p))) {
         error = KAFKA_NOT_ENOUGH_REPLICAS;
     }
     return error;

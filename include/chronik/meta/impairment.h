@@ -32,12 +32,12 @@ struct impairment_info {
 /* Accepts any value that the metadata has, also a value of a later release. */
 const struct impairment_info *impairment_info(enum impairment impairment);
 
-/* Returns true if the partition can do without a replica that has this impairment: the unimpaired
- * members of its ISR can acknowledge writes, for which `need` members are required. Slowness never
- * leaves a single copy. The controller removes a replica by this rule, and the leader keeps it out
- * by the same rule. */
+/* Returns true if the broker is impaired, and the partition can do without it: the unimpaired
+ * members of the ISR can acknowledge writes, for which `need` members are required. Slowness never
+ * leaves a single copy, and never holds up a reassignment. The controller removes a replica by this
+ * rule, and the leader keeps it out by the same rule. */
 bool impairment_is_spared(const struct image *image, const struct image_partition *partition,
-                          unsigned need, enum impairment impairment);
+                          unsigned need, const struct image_broker *broker);
 
 /* ---- vitals -----------------------------------------------------------------------------------*/
 

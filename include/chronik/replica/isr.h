@@ -98,6 +98,10 @@ int64_t isr_log_start(const struct partition *p);
 /* Returns true if the set has enough members for acks=all (rule 5). */
 bool isr_is_large_enough(const struct partition *p);
 
+/* Returns true if the high watermark waits for a member whose disk is full, and which the set cannot
+ * spare. A write with acks=all would only hold up the later requests of its connection. */
+bool isr_is_blocked(const struct partition *p);
+
 /* Records that a follower's log up to `end` is a prefix of the leader's, and that it fetches from
  * there in that broker epoch. Earlier reports above `end` are dropped. */
 void isr_follower_starts(struct partition *p, int32_t broker, int64_t broker_epoch, int64_t end);

@@ -491,8 +491,8 @@ static void plan_relieve(struct elector *e, struct plan *plan,
     }
     for (size_t i = 0; i < impaired->n && successor != NO_LEADER; i++) {
         int32_t id = impaired->ids[i];
-        enum impairment impairment = (enum impairment)image_broker(e->image, id)->impairment;
-        if (!has(&plan->isr, id) || !impairment_is_spared(e->image, now, need, impairment)) {
+        if (!has(&plan->isr, id) ||
+            !impairment_is_spared(e->image, now, need, image_broker(e->image, id))) {
             continue;
         }
         if (id == now->leader || plan_may_think_it_leads(e, plan, id)) {

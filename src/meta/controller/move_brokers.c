@@ -18,8 +18,10 @@ void move_brokers_init(struct move_brokers *m, const struct image *image, struct
         m->items[i] =
             (struct move_broker){ .id = id,
                                   .serves = serves,
-                                  .accepts_replicas = serves && duty == DUTY_ACTIVE &&
-                                                      !broker_dirs_are_cordoned(image, id),
+                                  .accepts_replicas =
+                                      serves && duty == DUTY_ACTIVE &&
+                                      image_broker_at(image, i)->impairment == IMPAIRMENT_NONE &&
+                                      !broker_dirs_are_cordoned(image, id),
                                   .leave_reason = duty == DUTY_DRAINING ? MOVE_DRAIN : MOVE_NONE,
                                   .rack = placement_rack_of(image, i) };
     }

@@ -40,7 +40,7 @@ void placement_init(struct placement *p, const struct image *image, struct prng 
             p->brokers[p->n++] = (struct placement_broker){
                 .id = b->id,
                 .usable = usable,
-                .resting = duty == DUTY_RESTING,
+                .resting = duty == DUTY_RESTING || b->impairment != IMPAIRMENT_NONE,
                 .rack = placement_rack_of(image, i),
                 .n_preferred = image_preferred_count(image, b->id),
                 .n_replicas = image_replica_count(image, b->id),

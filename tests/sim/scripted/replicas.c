@@ -64,7 +64,7 @@ static void damaged_uncommitted_batch(struct life *life)
     int64_t committed = watch_committed_end(life->watch, "t0", 0);
     step_stop(follower);
     step_write(life, 1);
-    operator_set(&life->client, (unsigned)leader->id - 1, "t0", "min.insync.replicas", "2");
+    operator_set(&life->client, (unsigned)leader->id - 1, "t0", "min.insync.replicas", NULL);
     AWAIT(partition_metadata(replica_on(leader, "t0"))->n_elr == 0);
     step_stop(leader);
     step_damage(life, leader, committed);

@@ -2,6 +2,7 @@
 #include "scripted.h"
 
 #include "../faults/sickness.h"
+#include "../workload/operator.h"
 
 #include <chronik/meta/impairment.h>
 
@@ -132,6 +133,64 @@ static void slow_node_is_needed(struct life *life)
     producer_finish(producer);
 }
 
+static void slow_controller_beside_changes(struct life *life)
+{
+    struct producer *producer;
+    sick_prepare(life, &producer);
+    struct node *node = node_in_control(life);
+    uint64_t end_ns = world->now_ns + 15 * NS_PER_S;
+    sickness_begin(life, node, LASTING_SLOW_LINK);
+    for (unsigned i = 0; node_in_control(life) == node || node_in_control(life) == NULL; i++) {
+        EXPECT(world->now_ns < end_ns);
+        operator_set(&life->client, (unsigned)node->id - 1, "t0", "index.interval.bytes",
+                     i % 2 == 0 ? "100" : "200");
+        sickness_run(node, LASTING_SLOW_LINK);
+    }
+    sickness_cure(life, node, LASTING_SLOW_LINK);
+    producer_finish(producer);
+}
+
+/* Returns the bytes that the other nodes have sent to their followers, but not to each other. */
+static int64_t sick_bytes_sent_to(const struct life *life, const struct node *node)
+{
+    const struct replicas *a = &life->nodes[node->id % 3].broker->replicas;
+    const struct replicas *b = &life->nodes[(node->id + 1) % 3].broker->replicas;
+    return (int64_t)(a->replicated_out + b->replicated_out) -
+           (int64_t)(a->replicated_in + b->replicated_in);
+}
+
+static void full_follower_fetches_little(struct life *life)
+{
+    struct producer *producer;
+    struct node *node = sick_prepare(life, &producer);
+    const struct replicas *healthy = &life->nodes[node->id % 3].broker->replicas;
+    sick_endure(node, LASTING_FILLS, producer, 10000, 5000);
+    int64_t sent = sick_bytes_sent_to(life, node);
+    uint64_t received = healthy->replicated_in;
+    sick_endure(node, LASTING_FILLS, producer, 10000, 5000);
+    EXPECT(sick_bytes_sent_to(life, node) - sent < (int64_t)(healthy->replicated_in - received));
+    sickness_cure(life, node, LASTING_FILLS);
+    producer_finish(producer);
+}
+
+/* The topic needs all three replicas. */
+static void full_follower_is_needed(struct life *life)
+{
+    struct producer *producer;
+    sick_prepare(life, &producer);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    struct node *node = &life->nodes[leader->id % 3];
+    const struct partition *p = replica_on(leader, "t0");
+    for (unsigned i = 0; i < 50; i++) {
+        sickness_run(node, LASTING_FILLS);
+    }
+    EXPECT(partition_check_append(p, true) == KAFKA_NOT_ENOUGH_REPLICAS);
+    EXPECT(list_empty(&p->committed_waits) && partition_metadata(p)->n_isr == 3);
+    sickness_cure(life, node, LASTING_FILLS);
+    AWAIT_WITHIN(3000, partition_check_append(p, true) == KAFKA_NONE);
+    producer_finish(producer);
+}
+
 static void all_nodes_alike(struct life *life, enum lasting kind)
 {
     struct producer *producer;
@@ -192,7 +251,20 @@ static void flapping_node(struct life *life)
     }
 
 const struct scenario SICK_SCENARIOS[] = {
-    SICK(full_node),      SICK(cut_off_node),   SICK(blocked_peer_port), SICK(broken_link),
-    SICK(slow_disk),      SICK(slow_processor), SICK(slow_link),         SICK(slow_node_is_needed),
-    SICK(all_nodes_slow), SICK(all_nodes_full), SICK(flapping_node),     { 0 },
+    SICK(full_node),
+    SICK(cut_off_node),
+    SICK(blocked_peer_port),
+    SICK(broken_link),
+    SICK(slow_disk),
+    SICK(slow_processor),
+    SICK(slow_link),
+    SICK(slow_node_is_needed),
+    SICK(all_nodes_slow),
+    SICK(all_nodes_full),
+    SICK(flapping_node),
+    { "full_follower_is_needed", .n_nodes = 3, .topic_configs = "min.insync.replicas=3",
+      .run = full_follower_is_needed },
+    SICK(slow_controller_beside_changes),
+    SICK(full_follower_fetches_little),
+    { 0 },
 };

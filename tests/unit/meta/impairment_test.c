@@ -1,6 +1,8 @@
 /* Which nodes the controller sets aside, and what they give up. Node 1 is the controller. */
 #include "decide_case.h"
 
+#include "meta/controller/move_brokers.h"
+#include "meta/controller/placement.h"
 #include "meta/controller/triage.h"
 
 #include <chronik/io/timer.h>
@@ -158,6 +160,45 @@ static void a_delay_that_follows_the_leadership_moves_it_only_once(void **state)
     end(&t);
 }
 
+static void a_reassignment_does_not_spare_a_slow_node(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    vitals[3].loop_ms = 400;
+    pass_ms(WATCH_PERSIST_MS + SESSION_MS);
+    const struct image_broker *slow = image_broker(t.image, 3);
+    struct image_partition adding = *partition(), removing = *partition();
+    assert_true(impairment_is_spared(t.image, partition(), 2, slow));
+    adding.adding = (int32_t[]){ 3 };
+    removing.removing = (int32_t[]){ 1 };
+    adding.n_adding = removing.n_removing = 1;
+    assert_false(impairment_is_spared(t.image, &adding, 2, slow));
+    assert_false(impairment_is_spared(t.image, &removing, 2, slow));
+    end(&t);
+}
+
+static void new_replicas_avoid_an_impaired_node(void **state)
+{
+    struct arena arena;
+    struct move_brokers brokers;
+    struct placement placement;
+    struct prng prng;
+    (void)state;
+    begin_settled("2");
+    vitals[3].room = VITALS_ROOM_NONE;
+    pass_ms(SESSION_MS + 3 * TICK_MS);
+    arena_init(&arena, 0);
+    prng_init(&prng, 1);
+    move_brokers_init(&brokers, t.image, &arena);
+    placement_init(&placement, t.image, &prng, &arena);
+    for (size_t i = 0; i < N; i++) {
+        assert_int_equal(brokers.items[i].accepts_replicas, brokers.items[i].id != 3);
+        assert_int_equal(placement.brokers[i].resting, placement.brokers[i].id == 3);
+    }
+    arena_release(&arena);
+    end(&t);
+}
+
 static void nothing_moves_below_the_level(void **state)
 {
     (void)state;
@@ -261,6 +302,8 @@ int main(void)
         cmocka_unit_test(slowness_leaves_two_replicas),
         cmocka_unit_test(a_second_slow_node_replaces_the_first),
         cmocka_unit_test(a_delay_that_follows_the_leadership_moves_it_only_once),
+        cmocka_unit_test(a_reassignment_does_not_spare_a_slow_node),
+        cmocka_unit_test(new_replicas_avoid_an_impaired_node),
         cmocka_unit_test(nothing_moves_below_the_level),
         cmocka_unit_test(each_relapse_doubles_the_probation),
         cmocka_unit_test(a_culprit_is_far_slower_than_all_other_nodes),

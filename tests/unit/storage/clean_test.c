@@ -575,6 +575,40 @@ static void a_replayed_log_is_compacted_after_each_checkpoint(void **state)
     fixture_close(fx);
 }
 
+/* The replayed log is always the dirtier log, and is due again before its compaction has ended. */
+static void a_busy_replayed_log_lets_other_logs_be_compacted(void **state)
+{
+    const struct store_cleaning throttled = {
+        .keys_bytes = MIB(1), .keys_load = 0.9, .buffer_bytes = MIB(1), .bytes_per_s = 50e6
+    };
+    struct fixture *fx = *state;
+    struct log_config config = SMALL;
+    config.min_cleanable_ratio = 0;
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    fixture_open(fx);
+    struct log *other = fixture_create(fx, "other", 2, 0, &config);
+    for (uint64_t key = 0; key < UPDATES; key++) {
+        put(fx, other, key, bytes_of(&key, sizeof key), CODEC_NONE);
+    }
+    while (other->compacted < UPDATES / 2) {
+        fixture_compact(fx);
+        fixture_run_ms(fx, 5);
+    }
+    for (uint64_t id = 0; id < 30; id++) {
+        update(fx, other, id);
+    }
+    fill_replayed(fx, 8);
+    log_set_high_watermark(other, log_end(other));
+    for (unsigned lap = 0; other->compacted < UPDATES; lap++) {
+        assert_true(lap < 200);
+        log_set_high_watermark(fx->log, log_end(fx->log));
+        store_clean(fx->store, &throttled);
+        fill_replayed(fx, 1);
+        fixture_run_ms(fx, 5);
+    }
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -591,6 +625,7 @@ int main(void)
         BOTH_BACKENDS(a_log_is_not_compacted_while_it_is_copied),
         BOTH_BACKENDS(an_uncommitted_marker_decides_nothing_after_a_restart),
         BOTH_BACKENDS(a_replayed_log_is_compacted_after_each_checkpoint),
+        BOTH_BACKENDS(a_busy_replayed_log_lets_other_logs_be_compacted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
