@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include <chronik/storage/stores.h>
+#include <errno.h>
 
 static double logs(const void *arg)
 {
@@ -98,6 +99,11 @@ static double disk_total_bytes(const void *arg)
     return (double)store->space.total;
 }
 
+static double store_metrics_full(const void *arg)
+{
+    return store_writable(arg) == -ENOSPC;
+}
+
 static double count_offline(const void *arg)
 {
     const struct stores *stores = arg;
@@ -117,6 +123,9 @@ static void store_metrics_disk(const struct store *store, struct metrics *m)
                   disk_free_bytes, store);
     metrics_gauge(m, "chronikd_disk_total_bytes", "Size of the file system.", ours,
                   disk_total_bytes, store);
+    metrics_gauge(m, "chronikd_disk_full",
+                  "1 while the log directory refuses records for lack of space or inodes.", ours,
+                  store_metrics_full, store);
     metrics_gauge(m, "kafka_log_logmanager_logdirectoryoffline",
                   "1 if a journal write or sync has failed.", kafka, offline, store);
     free(ours);

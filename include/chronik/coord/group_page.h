@@ -19,6 +19,7 @@ struct coord_asked;
 struct txn_counts {
     uint64_t open;
     int64_t oldest_ms;       /* when the oldest one that is open began; INT64_MAX: none is */
+    int64_t deadline_ms;     /* when the first open transaction times out; INT64_MAX likewise */
     uint64_t without_leader; /* markers that wait for the leader of their partition */
     uint64_t without_end;    /* transactions whose last record has yet to be written */
 };

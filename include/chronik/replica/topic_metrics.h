@@ -29,6 +29,7 @@ struct topic_metrics {
     struct buf *families;         /* the lines of each metric family */
     struct topic_traffic traffic; /* of all topics, including deleted ones */
     uint64_t late_ns;             /* a transaction open since this time is late */
+    uint64_t stalled_ns;          /* the longest stall of a last stable offset */
     uint64_t n_late, n_producers, lag_max;
 };
 

@@ -419,17 +419,23 @@ static void health_run(struct health_report *report, size_t i)
 
 static void health_collect(struct buf *out, void *arg)
 {
-    static const char NAME[] = "chronikd_health_warnings";
+    static const char WARNINGS[] = "chronikd_health_warnings", FAULTS[] = "chronikd_health_faults";
+    struct buf faults = { 0 };
     struct arena arena;
     arena_init(&arena, 0);
-    metrics_write_head(out, NAME, "gauge", "Warnings of chronikctl status, by their check.");
+    metrics_write_head(out, WARNINGS, "gauge",
+                       "Warnings and faults of chronikctl status, by their check.");
+    metrics_write_head(&faults, FAULTS, "gauge",
+                       "Faults that make chronikctl status fail, by their check.");
     for (size_t i = 0; i < countof(HEALTH_CHECKS); i++) {
         struct health_report report = { .broker = arg, .arena = &arena };
+        const char *labels = arena_printf(&arena, "check=\"%s\"", HEALTH_CHECKS[i].name).data;
         health_run(&report, i);
-        metrics_write_value(out, NAME,
-                            arena_printf(&arena, "check=\"%s\"", HEALTH_CHECKS[i].name).data,
-                            report.n_notes + report.n_faults);
+        metrics_write_value(out, WARNINGS, labels, report.n_notes + report.n_faults);
+        metrics_write_value(&faults, FAULTS, labels, report.n_faults);
     }
+    buf_put(out, faults.data, faults.len);
+    buf_release(&faults);
     arena_release(&arena);
 }
 
@@ -528,6 +534,7 @@ void health_start(struct broker *broker)
     list_init(&broker->health.probes);
     list_init(&broker->health.probe_waits);
     metrics_collector(&broker->metrics, health_collect, broker);
+    metrics_collector(&broker->metrics, health_collect_impairments, broker);
     metrics_gauge(&broker->metrics, "chronikd_clock_offset_seconds",
                   "By how much this node's clock is ahead of the other nodes'; negative: behind.",
                   "", health_clock_offset_s, broker);

@@ -1,5 +1,5 @@
-/* The health check of nodes that are set aside. The metadata has the cause, so the controller
- * reports it even if the node itself cannot be asked. */
+/* The health check and the metric of nodes that are set aside. The metadata has the cause, so the
+ * controller reports it even if the node itself cannot be asked. */
 #include "broker/internal.h"
 #include "health_report.h"
 
@@ -19,5 +19,33 @@ void health_check_impairments(struct health_report *report)
                              info->cause),
                 arena_printf(report->arena, "on node %" PRId32 ", %s", b->id, info->remedy));
         }
+    }
+}
+
+void health_collect_impairments(struct buf *out, void *arg)
+{
+    static const char NAME[] = "chronikd_node_set_aside";
+    static const char *const CAUSES[IMPAIRMENT_COUNT] = {
+        [IMPAIRMENT_NONE] = "none",
+        [IMPAIRMENT_FULL_DISK] = "full-disk",
+        [IMPAIRMENT_BROKEN_LINK] = "broken-link",
+        [IMPAIRMENT_SLOW_DISK] = "slow-disk",
+        [IMPAIRMENT_SLOW_PROCESSOR] = "slow-processor",
+        [IMPAIRMENT_SLOW_LINK] = "slow-network",
+    };
+    const struct broker *broker = arg;
+    metrics_write_head(out, NAME, "gauge",
+                       "1 while the node with this id is set aside, by cause; on the controller.");
+    if (broker->state != BROKER_SERVING || !meta_is_controller(broker->meta)) {
+        return;
+    }
+    const struct image *image = meta_image(broker->meta);
+    for (size_t i = 0; i < image_broker_count(image); i++) {
+        const struct image_broker *b = image_broker_at(image, i);
+        const char *cause = (size_t)b->impairment < countof(CAUSES) ? CAUSES[b->impairment] : NULL;
+        char *labels =
+            mem_sprintf("id=\"%" PRId32 "\",cause=\"%s\"", b->id, cause != NULL ? cause : "other");
+        metrics_write_value(out, NAME, labels, b->impairment != IMPAIRMENT_NONE);
+        free(labels);
     }
 }

@@ -435,6 +435,7 @@ static void group_page_put_totals(const struct group_page *page, struct buf *out
     }
     const struct txn_counts *txns = &page->txns;
     int64_t open_ms = loop_wall_ms(page->coord->loop) - txns->oldest_ms;
+    int64_t overdue_ms = loop_wall_ms(page->coord->loop) - txns->deadline_ms;
     const struct {
         const char *name, *help;
         double value;
@@ -462,6 +463,9 @@ static void group_page_put_totals(const struct group_page *page, struct buf *out
         { "chronikd_transaction_open_seconds",
           "Age of the oldest transaction that is open here; 0: there is none.",
           txns->open > 0 ? (double)max_i64(open_ms, 0) / 1000 : 0 },
+        { "chronikd_transaction_overdue_seconds",
+          "The longest time by which a transaction that is open here has exceeded its timeout.",
+          (double)max_i64(overdue_ms, 0) / 1000 },
     };
     for (size_t i = 0; i < countof(numbers); i++) {
         metrics_write_head(out, numbers[i].name, "gauge", numbers[i].help);
@@ -481,7 +485,10 @@ void group_page_init(struct group_page *page, struct coord *coord, bool each,
                      void (*ready)(struct group_page *page))
 {
     *page = (struct group_page){
-        .coord = coord, .ready = ready, .each = each, .txns = { .oldest_ms = INT64_MAX }
+        .coord = coord,
+        .ready = ready,
+        .each = each,
+        .txns = { .oldest_ms = INT64_MAX, .deadline_ms = INT64_MAX },
     };
     map_init(&page->topics);
     timer_init(&page->timeout, coord->loop, lag_is_known);

@@ -499,6 +499,8 @@ void transactions_count(const struct transactions *t, struct txn_counts *counts)
         if (state == TXN_ONGOING) {
             counts->open++;
             counts->oldest_ms = min_i64(counts->oldest_ms, txn->facts.start_ms);
+            counts->deadline_ms =
+                min_i64(counts->deadline_ms, txn->facts.start_ms + txn->facts.timeout_ms);
         }
     }
 }

@@ -12,7 +12,7 @@ struct remote_figures {
     const char *topic;
     struct remote_counters of[REMOTE_TRAFFIC_KINDS];
     uint64_t bytes, segments, lag_bytes, lag_segments, garbage_bytes, garbage_objects;
-    uint64_t lag_ns, held;
+    uint64_t lag_ns, held, copied;
 };
 
 #define FIGURE(member) offsetof(struct remote_figures, member)
@@ -69,6 +69,7 @@ static void remote_add_figures(struct remote_figures *to, const struct remote_pa
     to->garbage_bytes += leader.garbage_bytes;
     to->garbage_objects += leader.n_garbage;
     to->held += rp->range.on_hold || leader.is_held || stamp_holds_bucket(rp->storage);
+    to->copied += remote_is_copied(rp);
     if (remote_is_copied(rp) && max_i64(rp->range.end, 0) < rp->partition->high_watermark) {
         uint64_t bytes = log_bytes_from(rp->partition->log, rp->range.end);
         to->lag_bytes += bytes;
@@ -135,6 +136,9 @@ static void remote_collect(struct buf *out, void *arg)
     remote_write_gauge(out, "chronikd_remote_copy_lag_seconds",
                        "The longest time for which a committed record has waited for the bucket.",
                        (double)total.lag_ns / NS_PER_S);
+    remote_write_gauge(out, "chronikd_remote_copy_round_seconds",
+                       "The time in which each partition led here gets its turn for an upload.",
+                       (double)total.copied * (double)storage->config.flush_ns / NS_PER_S);
     remote_write_gauge(out, "chronikd_remote_partitions_on_hold",
                        "Partitions whose manifest is missing, damaged or unknown.",
                        (double)total.held);

@@ -178,6 +178,12 @@ static void topic_metrics_add(struct topic_metrics *page, const struct topic_rep
         page->n_producers += log_producer_count(p->log);
         page->n_late += topic_metrics_leads(p) && p->unstable_since_ns != 0 &&
                         p->unstable_since_ns <= page->late_ns;
+        /* The transactions of mirrored and mounted topics have no coordinator in this cluster. */
+        if (topic_metrics_leads(p) && p->unstable_since_ns != 0 &&
+            (topic->kind == TOPIC_KIND_ORDINARY || topic->kind == TOPIC_KIND_INTERNAL)) {
+            page->stalled_ns =
+                max_u64(page->stalled_ns, loop_now_ns(page->replicas->loop) - p->unstable_since_ns);
+        }
         bool single = page->each || (!is_healthy(p) && page->singles++ < EACH_MAX);
         for (unsigned s = 0; s < N_PARTITIONS; s++) {
             const struct partition_family *f = &PARTITIONS[s];
@@ -266,6 +272,10 @@ void topic_metrics_append(const struct topic_metrics *page, struct buf *out)
     topic_metrics_put_number(
         out, "kafka_server_replicamanager_partitionswithlatetransactionscount",
         "Partitions led here with a transaction that should have ended by now.", "", page->n_late);
+    topic_metrics_put_number(
+        out, "chronikd_last_stable_offset_stalled_seconds",
+        "The longest time for which an open transaction has blocked a partition led here.", "",
+        page->stalled_ns / NS_PER_S);
 }
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
