@@ -29,7 +29,7 @@ class Authority:
                 "-addext", "keyUsage=critical,keyCertSign,cRLSign",  # Python 3.13 requires it
                 "-keyout", self.key, "-out", self.certificate)
 
-    def certify(self, name, names="DNS:localhost,IP:127.0.0.1", password=None, subject=""):
+    def certify(self, name, names="DNS:localhost,IP:127.0.0.1", password=None, subject="", days=9):
         """A file with a new key and its certificate; `subject`: "/O=more of its name"."""
         path, request, extensions = (os.path.join(self.work, name + end)
                                      for end in (".both.pem", ".csr", ".ext"))
@@ -39,7 +39,7 @@ class Authority:
         openssl("req", *CURVE, *sealed, "-subj", "/CN=" + name + subject, "-keyout", path, "-out",
                 request)
         text = openssl("x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key,
-                       "-CAcreateserial", "-days", "9", "-extfile", extensions)
+                       "-CAcreateserial", "-days", str(days), "-extfile", extensions)
         with open(path, "a") as file:
             file.write(text)
         return path

@@ -28,7 +28,10 @@ NO_LOG_FLUSH = 2
 CLONE_NEWNS = 0x00020000
 PAGE = 4096
 
-MAKE = {"ext4": ("mkfs.ext4", "-q", "-F", "-m", "0"), "xfs": ("mkfs.xfs", "-q", "-f")}
+MAKE = {"ext4": ("mkfs.ext4", "-q", "-F", "-m", "0"), "xfs": ("mkfs.xfs", "-q", "-f"),
+        # An image of several terabytes takes only megabytes.
+        "sparse ext4": ("mkfs.ext4", "-q", "-F", "-m", "0", "-O", "bigalloc,^has_journal",
+                        "-C", "65536", "-N", "8192")}
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.sync_file_range.argtypes = [ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint]
@@ -178,7 +181,7 @@ class Disk:
         """Fills the file system up to `leave` bytes; returns the file that takes the space."""
         path = os.path.join(self.path, "filler")
         with open(path, "ab") as file:
-            size = 1 << 24
+            size = 1 << 40
             while size >= PAGE:
                 space = os.statvfs(self.path)
                 if space.f_bavail * space.f_frsize < leave + size:

@@ -6,7 +6,10 @@ add_custom_target(metrics_md COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/page_test --wri
 add_dependencies(docs metrics_md)
 
 # With Debian's package `prometheus`.
-system_test(monitoring/prometheus prometheus_test)
+system_test(monitoring/prometheus prometheus_test --suite healthy)
+foreach(suite outage disks limits losses clocks load buckets mirrors)
+  system_test(monitoring/alerts_${suite} prometheus_test --suite ${suite})
+endforeach()
 
 set(parts cluster clients)
 if(NOT CHRONIK_SANITIZE AND NOT CMAKE_CROSSCOMPILING) # libfaketime cannot be loaded into those

@@ -10,7 +10,7 @@ import re
 from s3_server import S3Server
 
 # What people choose in Grafana, and its own variables.
-CHOSEN = {"$job": "chronikd", "$__rate_interval": "1m", "$topic": ".*", "$group": ".*",
+CHOSEN = {"$job": "chronikd", "$__rate_interval": "4s", "$topic": ".*", "$group": ".*",
           "$node": ".*"}
 
 

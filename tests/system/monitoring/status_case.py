@@ -31,10 +31,10 @@ class Case(contextlib.ExitStack):
         self.binary, self.chronikctl, self.work = binary, chronikctl, work
         self.cluster = self.disk = None
 
-    def add_disk(self, name="disk"):
+    def add_disk(self, name="disk", mebibytes=128, file_system="ext4"):
         """Returns a directory on a new disk, which is `disk` from now on."""
         (self.work / name).mkdir()
-        self.disk = self.enter_context(Disk(str(self.work / name), 128))
+        self.disk = self.enter_context(Disk(str(self.work / name), mebibytes, file_system))
         return self.disk.path + "/data"
 
     def make(self, n, **settings):
@@ -113,6 +113,18 @@ class Case(contextlib.ExitStack):
         return node not in self.cluster.metadata(self.cluster.running()[-1])["brokers"]
 
 
+def write_unreplicated(cluster, node, value):
+    with cluster.connect(node) as connection:
+        expect(wire.produce(connection, "t", 0, wire.batch(value), acks=1)[0] == 0, "a refusal")
+
+
+def place(cluster, replicas, topic="t", configs=None):
+    with cluster.connect(1) as connection:
+        expect(wire.create_topic(connection, topic, [replicas], configs=configs) == 0, topic)
+    cluster.wait_for_isr(topic, len(replicas))
+    cluster.produce(topic, 0, b"committed")
+
+
 def lose_disk(cluster, node):
     cluster[node].stop()
     shutil.rmtree(cluster[node].directory)
@@ -143,6 +155,14 @@ def open_transaction(cluster, name, topic="t", timeout_ms=600000):
         wait_until(lambda: wire.produce(connection, topic, 0, batch, txn=name)[0] == 0, 60,
                    "a write")
     return producer
+
+
+def create_token(address, lifetime_s):
+    with wire.connect(address) as connection:
+        wire.request(connection, 17, 1, wire.string("PLAIN"))
+        wire.request(connection, 36, 0, struct.pack(">i6s", 6, b"\0app\0a"))
+        if wire.request(connection, 38, 1, struct.pack(">iq", 0, lifetime_s * 1000))[:2] != b"\0\0":
+            raise Failed("no token")
 
 
 def start_source(case, **settings):
