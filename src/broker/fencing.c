@@ -25,7 +25,7 @@ enum {
     DISK_REPORT_S = 5,
     TICKS_BEHIND_MAX = 3,
     TICKS_WITHOUT_LEASE_MAX = 2,
-    TICKS_SEEMING_DEAD = 6,
+    TICKS_SEEMING_DEAD = 15, /* outlasts two refreshes of franz-go */
 };
 
 uint64_t fencing_session_ns(const struct broker *broker)
@@ -261,6 +261,7 @@ static void fencing_check(struct broker *broker)
 {
     uint64_t now = loop_now_ns(broker->loop);
     int64_t wall_ms = loop_wall_ms(broker->loop);
+    bool was_stalled = fencing_is_stalled(broker);
     if (!was_paused(broker, now, wall_ms)) {
         watch_disk(broker);
     } else if (broker->fencing.has_others) {
@@ -279,8 +280,10 @@ static void fencing_check(struct broker *broker)
     broker->fencing.checked_ns = now;
     broker->fencing.checked_wall_ms = wall_ms;
     timer_set_in(&broker->fencing.timer, fencing_session_ns(broker) / 3);
-    if (fencing_is_stalled(broker)) {
-        meta_resign(broker->meta); /* the metadata is usually on the same disk */
+    /* The metadata is usually on the same disk. A stalled controller first proposes its own fencing,
+     * for which a successor would wait a session. */
+    if (was_stalled && fencing_is_stalled(broker)) {
+        meta_resign(broker->meta);
     }
     if (broker->fencing.has_others) {
         fencing_request(broker);

@@ -13,8 +13,9 @@
 #include <errno.h>
 
 enum {
-    VITALS_SAMPLE_MS = 130, /* shares no short period with CPU quotas of 100 ms */
-    VITALS_ZONE_MS = 60,    /* a round trip to another zone, which counts as no delay */
+    VITALS_SAMPLE_MS = 130,       /* shares no short period with CPU quotas of 100 ms */
+    VITALS_ZONE_MS = 60,          /* a round trip to another zone, which counts as no delay */
+    VITALS_FAILOVER_SESSIONS = 3, /* a silent node is replaced by then, or will not be */
 };
 
 static void vitals_peak_add(struct vitals_peak *peak, uint64_t ns)
@@ -121,6 +122,11 @@ static void vitals_rank_links(struct broker *broker, struct vitals *vitals)
     for (size_t i = 0; i < broker->vitals.n_peers && broker->peers != NULL; i++) {
         struct vitals_peer *peer = &broker->vitals.peers[i];
         uint64_t waited_ns = vitals_waited_ns(broker, peer);
+        if (waited_ns > 0 && waited_ns < VITALS_FAILOVER_SESSIONS * fencing_session_ns(broker)) {
+            broker->replicas.silent_node = peer->id;
+            broker->replicas.silent_until_ns =
+                loop_now_ns(broker->loop) + 2 * VITALS_SAMPLE_MS * NS_PER_MS;
+        }
         const struct vitals_link link = {
             .peer = peer->id,
             .delay_ms = (uint32_t)max_u64(vitals_peak_ms(&peer->delay), vitals_ms(waited_ns)),

@@ -6,7 +6,7 @@
  * it has something to give, and then makes the client look elsewhere:
  *
  *   - Connections with a waiting request are reset (server_send_away()).
- *   - For two sessions, franz-go gets a reset instead of metadata, as from a dead node.
+ *   - For five sessions, franz-go gets a reset instead of metadata, as from a dead node.
  *   - A fetch is refused if the previous fetch of its connection found no records. Fetch sessions
  *     are not used, so that the refusal names every partition.
  *   - After a refusal, or after a connection's first second, Metadata names no leader in place of

@@ -60,6 +60,8 @@ struct replicas {
     bool may_be_replaced; /* it has stayed without a lease: see api/send_away.h */
     bool seems_dead;      /* in the first seconds of that state */
     bool is_set_aside;    /* the metadata records an impairment of this node */
+    int32_t silent_node;  /* a peer that has just stopped responding, and may soon be replaced */
+    uint64_t silent_until_ns; /* when that observation expires */
     /* the directory is not the one that the cluster knew last: its committed records may have been
      * superseded */
     bool returned;

@@ -9,7 +9,8 @@
  * A client whose leader dies asks for the new one at once. If the response still names the dead
  * one, the client may not ask again for a second. So in a cluster a response waits two
  * milliseconds, in which this node notices the death as well; and if this node's link to the leader
- * of a requested partition has just broken, it waits up to a second for the election.
+ * of a requested partition has just broken or become silent, it waits up to a second for the
+ * election.
  *
  * A node that may have been replaced sends its clients away (chronik/api/send_away.h).
  *
@@ -202,8 +203,12 @@ bool metadata_asks_for_all(const struct request *request)
 
 static bool metadata_doubts_leader(const struct api *api, int32_t leader)
 {
-    return leader == api->node_id ? send_away_is_near(api)
-                                  : leader >= 0 && meta_peer_is_suspect(api->meta, leader);
+    if (leader == api->node_id) {
+        return send_away_is_near(api);
+    }
+    return (leader == api->replicas->silent_node &&
+            loop_now_ns(api->loop) < api->replicas->silent_until_ns) ||
+           meta_peer_is_suspect(api->meta, leader);
 }
 
 /* Adds the current topic's next partition, if any. Returns false if its leader may have died, so
