@@ -61,8 +61,8 @@ bool send_away_hides_leader(const struct request *request)
 enum request_outcome send_away_metadata_outcome(const struct request *request)
 {
     const struct metadata_request *in = request->body;
-    if (request->api->replicas->seems_dead && in->n_topics > 0 &&
-        send_away_refreshes_rarely(request_connection(request))) {
+    if ((request->api->replicas->seems_dead || send_away_is_near(request->api)) &&
+        in->n_topics > 0 && send_away_refreshes_rarely(request_connection(request))) {
         return REQUEST_RESET;
     }
     return send_away_is_due(request) ? REQUEST_LAST : REQUEST_REPLY;
