@@ -6,11 +6,17 @@
 #include <chronik/meta/impairment.h>
 #include <inttypes.h>
 
+/* A fenced node is reported as offline, and may have recovered or stopped since. */
+static enum impairment health_impairment_of(const struct image_broker *b)
+{
+    return b->fenced ? IMPAIRMENT_NONE : (enum impairment)b->impairment;
+}
+
 void health_check_impairments(struct health_report *report)
 {
     for (size_t i = 0; i < image_broker_count(report->image); i++) {
         const struct image_broker *b = image_broker_at(report->image, i);
-        if (b->impairment != IMPAIRMENT_NONE) {
+        if (health_impairment_of(b) != IMPAIRMENT_NONE) {
             const struct impairment_info *info = impairment_info((enum impairment)b->impairment);
             health_about(report, PROBLEM_NODE_IMPAIRED)->node = b->id;
             health_fault(
@@ -42,10 +48,11 @@ void health_collect_impairments(struct buf *out, void *arg)
     const struct image *image = meta_image(broker->meta);
     for (size_t i = 0; i < image_broker_count(image); i++) {
         const struct image_broker *b = image_broker_at(image, i);
-        const char *cause = (size_t)b->impairment < countof(CAUSES) ? CAUSES[b->impairment] : NULL;
+        enum impairment impairment = health_impairment_of(b);
+        const char *cause = (size_t)impairment < countof(CAUSES) ? CAUSES[impairment] : NULL;
         char *labels =
             mem_sprintf("id=\"%" PRId32 "\",cause=\"%s\"", b->id, cause != NULL ? cause : "other");
-        metrics_write_value(out, NAME, labels, b->impairment != IMPAIRMENT_NONE);
+        metrics_write_value(out, NAME, labels, impairment != IMPAIRMENT_NONE);
         free(labels);
     }
 }

@@ -183,9 +183,11 @@ bool controller_watch(struct controller *c, uint64_t session_ns)
         }
         c->balance_due |= watch_follow_outages(c, node, b);
         if (b->fenced) {
-            node->watch.impairment = IMPAIRMENT_NONE;
-            node->watch.suspicion_ms = 0;
+            node->watch.impairment = (enum impairment)b->impairment;
             node->watch.full_since_ns = 0;
+        }
+        if (b->fenced && b->impairment == IMPAIRMENT_NONE && b->epoch != node->watch.served_epoch) {
+            node->watch.suspicion_ms = 0;
         }
     }
     if (image_level(c->image) >= LEVEL_OF_IMPAIRMENTS) {
@@ -193,8 +195,8 @@ bool controller_watch(struct controller *c, uint64_t session_ns)
     }
     for (size_t i = 0; i < c->n_nodes; i++) {
         const struct image_broker *b = image_broker(c->image, c->nodes[i].id);
-        is_due |= b != NULL && b->impairment != (int8_t)c->nodes[i].watch.impairment;
-        has_impaired |= b != NULL && b->impairment != IMPAIRMENT_NONE;
+        is_due |= b != NULL && !b->fenced && b->impairment != (int8_t)c->nodes[i].watch.impairment;
+        has_impaired |= b != NULL && !b->fenced && b->impairment != IMPAIRMENT_NONE;
     }
     /* Any change may have given an impaired broker a partition, or let a partition spare it. */
     c->relief_due |= has_impaired && (c->relief_waits || c->relieved_at != image_index(c->image));

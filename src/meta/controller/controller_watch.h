@@ -3,6 +3,7 @@
  * A node is set aside when its disk has been full or its link broken for a session. A slow node is
  * set aside when it has been the culprit (triage.h) for WATCH_PERSIST_MS longer than it has not
  * been, and returns when that balance is used up. Only one node at a time is set aside for delays.
+ * Fencing changes neither the impairment nor the balance, because a lossy link causes both in turn.
  *
  * A node that returns from being fenced or set aside rejoins the ISRs at once. From its second such
  * return on, it is on *probation* first: it is not preferred as a leader for a time that doubles

@@ -178,7 +178,6 @@ static struct apply_result set_broker_state(struct image *image, const void *bod
         }
     }
     if (b->fenced) {
-        b->impairment = 0;
         depose(image, b->id);
     }
     NOTIFY(image, broker_changed, b);

@@ -199,6 +199,25 @@ static void new_replicas_avoid_an_impaired_node(void **state)
     end(&t);
 }
 
+static void an_impairment_outlasts_a_fencing(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    vitals[1].links[0] = (struct vitals_link){ 3, 2000, true };
+    vitals[2].links[0] = vitals[1].links[0];
+    pass_ms(SESSION_MS);
+    expect_state(2, 2, IMPAIRMENT_BROKEN_LINK);
+    apply_state(t.image, 3, true);
+    memset(vitals, 0, sizeof vitals);
+    pass_ms(2 * WATCH_PERSIST_MS);
+    apply_state(t.image, 3, false);
+    pass_ms(WATCH_PERSIST_MS);
+    expect_state(2, 2, IMPAIRMENT_BROKEN_LINK);
+    pass_ms(SESSION_MS + 2 * TICK_MS);
+    expect_state(2, 2, IMPAIRMENT_NONE);
+    end(&t);
+}
+
 static void nothing_moves_below_the_level(void **state)
 {
     (void)state;
@@ -304,6 +323,7 @@ int main(void)
         cmocka_unit_test(a_delay_that_follows_the_leadership_moves_it_only_once),
         cmocka_unit_test(a_reassignment_does_not_spare_a_slow_node),
         cmocka_unit_test(new_replicas_avoid_an_impaired_node),
+        cmocka_unit_test(an_impairment_outlasts_a_fencing),
         cmocka_unit_test(nothing_moves_below_the_level),
         cmocka_unit_test(each_relapse_doubles_the_probation),
         cmocka_unit_test(a_culprit_is_far_slower_than_all_other_nodes),
