@@ -314,7 +314,7 @@ MUTANTS = {
     ),
     "impaired-slowness-leaves-one-replica (5)": (
         "src/meta/impairment.c",
-        "impairment_is_slowness(impairment) ? 2 : 1",
+        "is_slow ? 2 : 1",
         "1",
         "meta-impairment_test", "slowness_leaves_two_replicas",
     ),

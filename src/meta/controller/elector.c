@@ -431,6 +431,7 @@ void elector_review_eligible(struct elector *e, struct text name, int32_t min_is
 {
     check(min_isr >= 1);
     e->defaults.min_insync_replicas = min_isr;
+    e->defaults.adding_count = false; /* the same entry may end that rule of level 0 */
     for (size_t t = 0; t < image_topic_count(e->image); t++) {
         const struct image_topic *topic = image_topic_at(e->image, t);
         bool meant = name.data == NULL || text_is(name, topic->name);

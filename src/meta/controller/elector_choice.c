@@ -288,8 +288,7 @@ void plan_elect(struct elector *e, struct plan *plan)
     }
 }
 
-void plan_drop_outdated(struct elector *e, struct plan *plan,
-                               const struct elector_brokers *brokers)
+void plan_drop_outdated(struct elector *e, struct plan *plan, const struct elector_brokers *brokers)
 {
     const struct log_end *committed = find_end(e, plan, plan->leader);
     (void)brokers;

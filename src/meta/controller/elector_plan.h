@@ -71,7 +71,8 @@ int32_t plan_first_serving(const struct elector *e, const struct plan *plan,
 void plan_elect(struct elector *e, struct plan *plan);
 
 /* Drops the eligible replicas whose logs end below the leader's high watermark. */
-void plan_drop_outdated(struct elector *e, struct plan *plan, const struct elector_brokers *brokers);
+void plan_drop_outdated(struct elector *e, struct plan *plan,
+                        const struct elector_brokers *brokers);
 
 /* Returns the least leader epoch that the change must begin, or 0 if the next epoch will do. */
 int32_t plan_min_leader_epoch(const struct elector *e, const struct plan *plan);

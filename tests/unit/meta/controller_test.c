@@ -383,6 +383,38 @@ static void eligible_replicas_stay_while_the_isr_stays_too_small(void **state)
     end(&t);
 }
 
+/* From level 1 on, replicas that are being added do not count, so broker 1 acknowledges alone. */
+static void the_first_level_forgets_eligible_replicas_of_a_move(void **state)
+{
+    (void)state;
+    struct decide_case t;
+    struct command_change_partitions_change change = command_change_partitions_change_default;
+    begin(&t, 3, NULL);
+    leave_eligible(&t);
+    const struct image_partition *p = partition_of(t.image, "t", 0);
+    change.topic_id.bytes[0] = 1;
+    change.leader_epoch = p->leader_epoch;
+    change.partition_epoch = p->epoch;
+    change.leader = -2;
+    change.adding = (int32_t[]){ 2 };
+    change.n_adding = 1;
+    change.n_isr = change.n_elr = change.n_replicas = change.n_removing = change.n_directories = -1;
+    apply_one(t.image, COMMAND_CHANGE_PARTITIONS,
+              &(struct command_change_partitions){ .changes = &change, .n_changes = 1 });
+    apply_one(
+        t.image, COMMAND_CHANGE_CONFIGS,
+        &(struct command_change_configs){ .type = IMAGE_TOPIC,
+                                          .name = text_of("t"),
+                                          .n_changes = 1,
+                                          .changes = &(struct command_change_configs_change){
+                                              text_of("min.insync.replicas"), text_of("2") } });
+    assert_int_equal(partition_of(t.image, "t", 0)->n_adding, 1);
+    raise_level(&t);
+    assert_true(does_duty(&t));
+    assert_elr(partition_of(t.image, "t", 0), "");
+    end(&t);
+}
+
 static void an_unclean_election_follows_when_it_is_allowed(void **state)
 {
     static const char *const RESOURCES[] = { "t", "" };
@@ -799,6 +831,7 @@ int main(void)
         cmocka_unit_test(a_lone_voter_waits_for_others_before_it_fences_itself),
         cmocka_unit_test(a_cluster_goes_by_one_min_insync_replicas),
         cmocka_unit_test(eligible_replicas_stay_while_the_isr_stays_too_small),
+        cmocka_unit_test(the_first_level_forgets_eligible_replicas_of_a_move),
         cmocka_unit_test(an_unclean_election_follows_when_it_is_allowed),
         cmocka_unit_test(preferred_leaders_lead_again_when_it_is_time),
         cmocka_unit_test(where_logs_end_decides_after_a_cut),
