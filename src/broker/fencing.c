@@ -282,7 +282,7 @@ static void fencing_check(struct broker *broker)
     timer_set_in(&broker->fencing.timer, fencing_session_ns(broker) / 3);
     /* The metadata is usually on the same disk. A stalled controller first proposes its own fencing,
      * for which a successor would wait a session. */
-    if (was_stalled && fencing_is_stalled(broker)) {
+    if (was_stalled) {
         meta_resign(broker->meta);
     }
     if (broker->fencing.has_others) {
