@@ -8,6 +8,7 @@
  * wait counts only from the end of the last pause. */
 #include "internal.h"
 
+#include <chronik/io/process.h>
 #include <chronik/meta/impairment.h>
 #include <chronik/replica/feed.h>
 #include <errno.h>
@@ -15,6 +16,7 @@
 enum {
     VITALS_SAMPLE_MS = 130,       /* shares no short period with CPU quotas of 100 ms */
     VITALS_ZONE_MS = 60,          /* a round trip to another zone, which counts as no delay */
+    VITALS_SHORTAGE_MS = 1000,    /* a shortage of descriptors outlasts one that is freed */
     VITALS_FAILOVER_SESSIONS = 3, /* a silent node is replaced by then, or will not be */
 };
 
@@ -186,6 +188,10 @@ static void vitals_sample(struct timer *timer)
     vitals_follow_brokers(broker);
     vitals_rank_links(broker, &vitals);
     uint64_t appended = vitals_sample_disks(broker, &vitals);
+    if (process_lacks_descriptors()) {
+        meter->short_until_ns = now_ns + VITALS_SHORTAGE_MS * NS_PER_MS;
+    }
+    vitals.room = now_ns < meter->short_until_ns ? VITALS_ROOM_NO_DESCRIPTORS : vitals.room;
     vitals.disk_ms = vitals_peak_ms(&meter->disk);
     vitals.loop_ms = vitals_peak_ms(&meter->loop);
     vitals.written_kb = (uint32_t)min_u64((appended - meter->appended[1]) / 1000, UINT32_MAX);

@@ -5,6 +5,8 @@ const struct impairment_info *impairment_info(enum impairment impairment)
 {
     static const struct impairment_info INFOS[IMPAIRMENT_COUNT] = {
         [IMPAIRMENT_NONE] = { "it cannot do its work", "see its log" },
+        [IMPAIRMENT_NO_DESCRIPTORS] = { "it has no free file descriptor",
+                                        "raise its limit of open files" },
         [IMPAIRMENT_FULL_DISK] = { "its disk is full", "free space on its disk" },
         [IMPAIRMENT_BROKEN_LINK] = { "replication between it and another node is blocked",
                                      "check the firewall and the MTU between the nodes" },

@@ -155,7 +155,7 @@ bool isr_is_blocked(const struct partition *p)
         const struct follower *f = &p->isr.followers[i];
         const struct image_broker *broker = image_broker(image, f->broker);
         if (f->in_isr && f->durable_end <= p->high_watermark && broker != NULL &&
-            broker->impairment == IMPAIRMENT_FULL_DISK &&
+            impairment_is_shortage((enum impairment)broker->impairment) &&
             !impairment_is_spared(image, state, isr_need(p), broker)) {
             return true;
         }

@@ -22,9 +22,10 @@ struct vitals_peer {
 
 struct vitals_meter {
     struct timer timer;
-    uint64_t due_ns;     /* of the timer */
-    uint64_t resumed_ns; /* the end of the last pause of this process */
-    uint64_t second_ns;  /* when the current second began */
+    uint64_t due_ns;         /* of the timer */
+    uint64_t resumed_ns;     /* the end of the last pause of this process */
+    uint64_t second_ns;      /* when the current second began */
+    uint64_t short_until_ns; /* it counts as out of descriptors until then */
     struct vitals_peak disk, loop;
     uint64_t appended[2]; /* bytes of all stores, when the current and the previous second began */
     struct vitals_peer *peers; /* the other brokers that serve */

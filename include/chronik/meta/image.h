@@ -84,7 +84,7 @@ struct image_broker {
     struct uuid raft_directory; /* id of its Raft directory; changes when that is wiped */
     bool fenced;                /* does not serve: leads no partition, and is not elected */
     bool stopping;     /* in controlled shutdown: hands over its partitions, and is fenced next */
-    int8_t impairment; /* enum impairment; a fenced broker has none */
+    int8_t impairment; /* enum impairment; only a restart or the controller ends it */
     char *rack;        /* NULL: none */
     struct image_endpoint *endpoints;
     struct image_directory *directories;

@@ -12,6 +12,7 @@
 /* The values are stored in the metadata. */
 enum impairment {
     IMPAIRMENT_NONE,
+    IMPAIRMENT_NO_DESCRIPTORS,
     IMPAIRMENT_FULL_DISK,
     IMPAIRMENT_BROKEN_LINK,
     IMPAIRMENT_SLOW_DISK,
@@ -19,6 +20,12 @@ enum impairment {
     IMPAIRMENT_SLOW_LINK,
     IMPAIRMENT_COUNT,
 };
+
+/* Returns true if the node lacks a resource. The later values are delays. */
+static inline bool impairment_is_shortage(enum impairment impairment)
+{
+    return impairment == IMPAIRMENT_NO_DESCRIPTORS || impairment == IMPAIRMENT_FULL_DISK;
+}
 
 static inline bool impairment_is_slowness(enum impairment impairment)
 {
@@ -42,7 +49,12 @@ bool impairment_is_spared(const struct image *image, const struct image_partitio
 /* ---- vitals -----------------------------------------------------------------------------------*/
 
 /* The values are sent between nodes. */
-enum vitals_room { VITALS_ROOM_AMPLE, VITALS_ROOM_SCARCE, VITALS_ROOM_NONE };
+enum vitals_room {
+    VITALS_ROOM_AMPLE,
+    VITALS_ROOM_SCARCE,
+    VITALS_ROOM_NONE,
+    VITALS_ROOM_NO_DESCRIPTORS
+};
 
 struct vitals_link {
     int32_t peer;

@@ -23,6 +23,7 @@
 #include "handlers.h"
 
 #include <chronik/api/send_away.h>
+#include <chronik/meta/impairment.h>
 #include <chronik/meta/topic_kind.h>
 #include <chronik/wire/api.h>
 
@@ -45,6 +46,15 @@ struct metadata_state {
 
 /* ---- brokers ----------------------------------------------------------------------------------*/
 
+/* A connection to a broker without descriptors would wait for the client's timeout. */
+static bool metadata_hides(const struct request *request, const struct image_broker *broker)
+{
+    const struct api_connection *connection = request_connection(request);
+    return broker->impairment == IMPAIRMENT_NO_DESCRIPTORS && broker->id != request->api->node_id &&
+           image_leader_count(meta_image(request->api->meta), broker->id) == 0 &&
+           connection != NULL && !connection_is_own_tool(connection);
+}
+
 /* Includes brokers that have just left (api_is_listed()). */
 static void metadata_fill_brokers(struct request *request)
 {
@@ -56,7 +66,7 @@ static void metadata_fill_brokers(struct request *request)
     for (size_t i = 0; i < n; i++) {
         const struct image_broker *broker = image_broker_at(image, i);
         const struct image_endpoint *at = api_endpoint(request->api, broker, request->listener);
-        if (at == NULL || !api_is_listed(request->api, broker)) {
+        if (at == NULL || !api_is_listed(request->api, broker) || metadata_hides(request, broker)) {
             continue;
         }
         struct metadata_response_broker *b = &out->brokers[out->n_brokers++];

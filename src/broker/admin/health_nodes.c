@@ -33,6 +33,7 @@ void health_collect_impairments(struct buf *out, void *arg)
     static const char NAME[] = "chronikd_node_set_aside";
     static const char *const CAUSES[IMPAIRMENT_COUNT] = {
         [IMPAIRMENT_NONE] = "none",
+        [IMPAIRMENT_NO_DESCRIPTORS] = "no-descriptors",
         [IMPAIRMENT_FULL_DISK] = "full-disk",
         [IMPAIRMENT_BROKEN_LINK] = "broken-link",
         [IMPAIRMENT_SLOW_DISK] = "slow-disk",

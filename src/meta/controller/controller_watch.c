@@ -112,7 +112,7 @@ static enum impairment watch_suspect(const struct controller *c, struct controll
 static bool watch_is_full(const struct controller *c, struct node_watch *w,
                           const struct triage_node *nodes, size_t n, uint64_t session_ns)
 {
-    bool was_full = w->impairment == IMPAIRMENT_FULL_DISK;
+    bool was_full = impairment_is_shortage(w->impairment);
     if (!watch_is_recent(c, w, session_ns)) {
         return was_full;
     }
@@ -156,7 +156,10 @@ static void watch_judge(struct controller *c, uint64_t session_ns)
             delayed = IMPAIRMENT_NONE;
             w->suspicion_ms = 0;
         }
-        w->impairment = is_full ? IMPAIRMENT_FULL_DISK : delayed;
+        enum impairment shortage = w->vitals.room == VITALS_ROOM_NO_DESCRIPTORS
+                                       ? IMPAIRMENT_NO_DESCRIPTORS
+                                       : IMPAIRMENT_FULL_DISK;
+        w->impairment = is_full ? shortage : delayed;
         has_new |= node->id == verdict.culprit && w->impairment > IMPAIRMENT_FULL_DISK;
     }
     for (size_t i = 0; i < c->n_nodes && has_new; i++) {

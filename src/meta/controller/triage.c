@@ -97,6 +97,6 @@ bool triage_is_full(const struct triage_node *nodes, size_t n, enum vitals_room 
     for (size_t i = 0; i < n; i++) {
         any_has_room |= nodes[i].vitals.room == VITALS_ROOM_AMPLE;
     }
-    return room == VITALS_ROOM_NONE ? any_has_room || is_set_aside
+    return room >= VITALS_ROOM_NONE ? any_has_room || is_set_aside
                                     : room == VITALS_ROOM_SCARCE && any_has_room && is_set_aside;
 }

@@ -312,7 +312,7 @@ static int receive_heartbeat(struct meta *meta, struct meta_peer *peer, struct b
 
 static struct vitals take_vitals(const uint8_t *from)
 {
-    struct vitals v = { .room = (enum vitals_room)min_u64(from[0], VITALS_ROOM_NONE),
+    struct vitals v = { .room = (enum vitals_room)min_u64(from[0], VITALS_ROOM_NO_DESCRIPTORS),
                         .disk_ms = load_be32(from + 1),
                         .loop_ms = load_be32(from + 5),
                         .written_kb = load_be32(from + 9) };

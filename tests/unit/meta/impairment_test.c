@@ -218,6 +218,22 @@ static void an_impairment_outlasts_a_fencing(void **state)
     end(&t);
 }
 
+static void a_node_without_descriptors_is_set_aside_unless_all_are(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    vitals[1].room = vitals[2].room = vitals[3].room = VITALS_ROOM_NO_DESCRIPTORS;
+    pass_ms(2 * SESSION_MS);
+    expect_state(3, 3, IMPAIRMENT_NONE);
+    vitals[1].room = vitals[2].room = VITALS_ROOM_AMPLE;
+    pass_ms(2 * SESSION_MS);
+    expect_state(2, 2, IMPAIRMENT_NO_DESCRIPTORS);
+    vitals[3].room = VITALS_ROOM_AMPLE;
+    pass_ms(TICK_MS);
+    expect_state(2, 2, IMPAIRMENT_NONE);
+    end(&t);
+}
+
 static void nothing_moves_below_the_level(void **state)
 {
     (void)state;
@@ -324,6 +340,7 @@ int main(void)
         cmocka_unit_test(a_reassignment_does_not_spare_a_slow_node),
         cmocka_unit_test(new_replicas_avoid_an_impaired_node),
         cmocka_unit_test(an_impairment_outlasts_a_fencing),
+        cmocka_unit_test(a_node_without_descriptors_is_set_aside_unless_all_are),
         cmocka_unit_test(nothing_moves_below_the_level),
         cmocka_unit_test(each_relapse_doubles_the_probation),
         cmocka_unit_test(a_culprit_is_far_slower_than_all_other_nodes),
