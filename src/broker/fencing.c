@@ -5,8 +5,8 @@
  *
  * A broker serves and deletes only while it holds a lease (lease.c, replicas_hold_lease()), which
  * ends before the controller fences the broker. A broker is stalled if a write to its disk hangs,
- * or if it cannot apply the metadata. The controller may still hear a stalled broker, so the broker
- * gives up its lease and asks to be fenced.
+ * if it cannot apply the metadata, or if it leads followers that cannot reach it. The controller
+ * may still hear a stalled broker, so the broker gives up its lease and asks to be fenced.
  *
  * A broker that stays without a lease may have been replaced, and cannot name its successors. So it
  * sends its clients to other nodes (chronik/api/send_away.h).
@@ -45,7 +45,8 @@ static bool fencing_is_outdated(const struct broker *broker)
 
 static bool fencing_is_stalled(const struct broker *broker)
 {
-    return broker->fencing.disk_hangs || fencing_is_outdated(broker);
+    return broker->fencing.disk_hangs || broker->fencing.is_in_the_way ||
+           fencing_is_outdated(broker);
 }
 
 void fencing_update(struct broker *broker)
@@ -234,6 +235,29 @@ static void watch_disk(struct broker *broker)
     }
 }
 
+/* A leader with broken links may have removed its followers from the ISR before it was set aside.
+ * They are eligible, and can be elected only after the leader has been fenced. */
+static void fencing_watch_partitions(struct broker *broker, uint64_t now)
+{
+    enum { EXAMINED_MAX = 1000 };
+    struct fencing *f = &broker->fencing;
+    const struct image_broker *self = broker_self(broker);
+    bool has_successors = false;
+    if (self != NULL && !self->fenced && self->impairment == IMPAIRMENT_BROKEN_LINK) {
+        unsigned n_examined = 0;
+        list_each (it, &broker->replicas.uncommitted) {
+            has_successors = isr_has_successors(container_of(it, struct partition, uncommitted));
+            if (has_successors || ++n_examined == EXAMINED_MAX) {
+                break;
+            }
+        }
+    }
+    f->is_in_the_way = has_successors && (f->is_in_the_way || now >= f->yield_again_ns);
+    if (f->is_in_the_way) {
+        f->yield_again_ns = now + ASK_AGAIN_S * NS_PER_S;
+    }
+}
+
 /* The controller uses the disk usage to decide which replicas may move here. */
 static void report_disk_space(struct broker *broker, uint64_t now)
 {
@@ -272,6 +296,7 @@ static void fencing_check(struct broker *broker)
         broker->fencing.n_ticks_behind = is_behind ? broker->fencing.n_ticks_behind + 1 : 0;
         broker->fencing.n_ticks_without_lease++;
         report_disk_space(broker, now);
+        fencing_watch_partitions(broker, now);
         fencing_update(broker);
         if (broker->fencing.n_ticks_without_lease == TICKS_WITHOUT_LEASE_MAX) {
             server_send_away(broker->server);

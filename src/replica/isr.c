@@ -163,6 +163,24 @@ bool isr_is_blocked(const struct partition *p)
     return false;
 }
 
+bool isr_has_successors(const struct partition *p)
+{
+    if (p->role != PARTITION_LEADER || isr_is_large_enough(p)) {
+        return false;
+    }
+    unsigned n_well = 0;
+    bool has_eligible = false;
+    for (unsigned i = 0; i < p->isr.n_followers; i++) {
+        const struct follower *f = &p->isr.followers[i];
+        const struct image_broker *broker = image_broker(meta_image(p->replicas->meta), f->broker);
+        bool is_well = broker != NULL && !broker->fenced && !broker->stopping &&
+                       broker->impairment == IMPAIRMENT_NONE;
+        n_well += is_well;
+        has_eligible |= is_well && f->eligible;
+    }
+    return has_eligible && n_well >= isr_need(p);
+}
+
 /* Returns true if the follower's broker is active, in the broker epoch in which it fetched (rule 4,
  * KIP-903), its directory is online, and it is not set aside or else is needed. */
 static bool follower_is_current(const struct partition *p, const struct follower *f)

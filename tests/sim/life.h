@@ -154,7 +154,7 @@ struct scenario {
     unsigned n_nodes, n_drives, n_partitions; /* 0 stands for 1 */
     int16_t replication;                      /* 0: on all nodes */
     const char *topic_configs;                /* may be NULL */
-    bool has_bucket, has_large_tail;
+    bool has_bucket, has_large_tail, has_short_lag;
     void (*run)(struct life *life); /* once the topic t0 exists; the usual final checks follow */
 };
 

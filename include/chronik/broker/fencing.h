@@ -20,6 +20,8 @@ struct fencing {
     bool has_others;           /* else only the disks are watched */
     bool no_controller;        /* no controller was heard for a session */
     bool disk_hangs;           /* a disk that the node cannot do without */
+    bool is_in_the_way;        /* it leads a partition that could commit without this node */
+    uint64_t yield_again_ns;   /* that does not count before this time */
     uint64_t checked_ns;       /* when the timer last ran */
     int64_t checked_wall_ms;   /* `checked_ns` by the wall clock */
     uint64_t disk_reported_ns; /* when the disk usage was last passed to the metadata */

@@ -102,6 +102,10 @@ bool isr_is_large_enough(const struct partition *p);
  * spare. A write with acks=all would only hold up the later requests of its connection. */
 bool isr_is_blocked(const struct partition *p);
 
+/* Returns true if the set is too small, although an eligible follower could lead, and enough
+ * followers are well to commit without this node. */
+bool isr_has_successors(const struct partition *p);
+
 /* Records that a follower's log up to `end` is a prefix of the leader's, and that it fetches from
  * there in that broker epoch. Earlier reports above `end` are dropped. */
 void isr_follower_starts(struct partition *p, int32_t broker, int64_t broker_epoch, int64_t end);

@@ -23,7 +23,7 @@ void scenario_plan(const struct scenario *scenario, struct life_plan *plan)
         .chunks = 6,
         .tail_bytes = scenario->has_large_tail ? LIFE_LARGE_TAIL_BYTES : MIB(1),
         .fetch_bytes = MIB(1),
-        .lag_ms = 10000,
+        .lag_ms = scenario->has_short_lag ? 300 : 10000,
         .revote_ms = 60000,
         .coordinators = 1,
         .consumer_session_ms = 3000,

@@ -191,6 +191,18 @@ static void full_follower_is_needed(struct life *life)
     producer_finish(producer);
 }
 
+/* The followers leave the ISR for their lag before the controller knows of the blocked port. */
+static void blocked_leader_is_alone(struct life *life)
+{
+    struct producer *producer;
+    sick_prepare(life, &producer);
+    struct node *node = node_in_role(life, "t0", PARTITION_LEADER);
+    sickness_begin(life, node, LASTING_BLOCKED_PORT);
+    sick_endure(node, LASTING_BLOCKED_PORT, producer, 12000, 6000);
+    sickness_cure(life, node, LASTING_BLOCKED_PORT);
+    producer_finish(producer);
+}
+
 static void all_nodes_alike(struct life *life, enum lasting kind)
 {
     struct producer *producer;
@@ -262,6 +274,8 @@ const struct scenario SICK_SCENARIOS[] = {
     SICK(all_nodes_slow),
     SICK(all_nodes_full),
     SICK(flapping_node),
+    { "blocked_leader_is_alone", .n_nodes = 3, .has_short_lag = true,
+      .run = blocked_leader_is_alone },
     { "full_follower_is_needed", .n_nodes = 3, .topic_configs = "min.insync.replicas=3",
       .run = full_follower_is_needed },
     SICK(slow_controller_beside_changes),
