@@ -15,9 +15,8 @@ enum {
 static bool send_away_may_close(const struct request *request)
 {
     const struct api_connection *connection = request_connection(request);
-    uint64_t now_ns = loop_now_ns(request->api->loop);
-    return connection != NULL && now_ns > connection->traffic.since_ns + NS_PER_S &&
-           now_ns > connection->fetched_ns + SEND_AWAY_READER_MS * NS_PER_MS;
+    return connection != NULL && request->received_ns > connection->traffic.since_ns + NS_PER_S &&
+           request->received_ns > connection->fetched_ns + SEND_AWAY_READER_MS * NS_PER_MS;
 }
 
 /* franz-go takes any response as a refresh, and then asks no other node for five seconds. The other
