@@ -405,6 +405,9 @@ static void apply_speeds(const struct life_plan *plan, struct drive_faults *faul
     faults->read_ns = between(30, 150) * 1000;
     faults->slow = maybe(30) ? between(20, 300) : 0;
     faults->hang = maybe(10) && plan->lasting == LASTING_NONE ? between(500, 3000) : 0;
+    if (plan->lasting == LASTING_SLOW_DISK) {
+        faults->slow = 0; /* a hundred times its writes would outlast the life */
+    }
     faults->no_direct = maybe(20);
 }
 
