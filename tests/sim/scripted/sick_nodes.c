@@ -133,20 +133,20 @@ static void slow_node_is_needed(struct life *life)
     producer_finish(producer);
 }
 
-static void slow_controller_beside_changes(struct life *life)
+static void full_controller_beside_changes(struct life *life)
 {
     struct producer *producer;
     sick_prepare(life, &producer);
     struct node *node = node_in_control(life);
-    uint64_t end_ns = world->now_ns + 15 * NS_PER_S;
-    sickness_begin(life, node, LASTING_SLOW_LINK);
+    uint64_t end_ns = world->now_ns + 4 * NS_PER_S;
+    sickness_begin(life, node, LASTING_FILLS);
     for (unsigned i = 0; node_in_control(life) == node || node_in_control(life) == NULL; i++) {
         EXPECT(world->now_ns < end_ns);
         operator_set(&life->client, (unsigned)node->id - 1, "t0", "index.interval.bytes",
                      i % 2 == 0 ? "100" : "200");
-        sickness_run(node, LASTING_SLOW_LINK);
+        sickness_run(node, LASTING_FILLS);
     }
-    sickness_cure(life, node, LASTING_SLOW_LINK);
+    sickness_cure(life, node, LASTING_FILLS);
     producer_finish(producer);
 }
 
@@ -278,7 +278,7 @@ const struct scenario SICK_SCENARIOS[] = {
       .run = blocked_leader_is_alone },
     { "full_follower_is_needed", .n_nodes = 3, .topic_configs = "min.insync.replicas=3",
       .run = full_follower_is_needed },
-    SICK(slow_controller_beside_changes),
+    SICK(full_controller_beside_changes),
     SICK(full_follower_fetches_little),
     { 0 },
 };

@@ -579,7 +579,7 @@ static void a_replayed_log_is_compacted_after_each_checkpoint(void **state)
 static void a_busy_replayed_log_lets_other_logs_be_compacted(void **state)
 {
     const struct store_cleaning throttled = {
-        .keys_bytes = MIB(1), .keys_load = 0.9, .buffer_bytes = MIB(1), .bytes_per_s = 50e6
+        .keys_bytes = MIB(1), .keys_load = 0.9, .buffer_bytes = MIB(1), .bytes_per_s = 20e6
     };
     struct fixture *fx = *state;
     struct log_config config = SMALL;
@@ -598,13 +598,15 @@ static void a_busy_replayed_log_lets_other_logs_be_compacted(void **state)
         update(fx, other, id);
     }
     fill_replayed(fx, 8);
+    fixture_run_ms(fx, 100);
     log_set_high_watermark(other, log_end(other));
-    for (unsigned lap = 0; other->compacted < UPDATES; lap++) {
-        assert_true(lap < 200);
+    double before = metric(fx, "chronikd_compactions_total");
+    while (other->compacted < UPDATES) {
+        assert_true(metric(fx, "chronikd_compactions_total") < before + 3);
         log_set_high_watermark(fx->log, log_end(fx->log));
         store_clean(fx->store, &throttled);
         fill_replayed(fx, 1);
-        fixture_run_ms(fx, 5);
+        fixture_run_ms(fx, 30);
     }
     fixture_close(fx);
 }
