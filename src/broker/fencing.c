@@ -305,8 +305,8 @@ static void fencing_check(struct broker *broker)
     broker->fencing.checked_ns = now;
     broker->fencing.checked_wall_ms = wall_ms;
     timer_set_in(&broker->fencing.timer, fencing_session_ns(broker) / 3);
-    /* The metadata is usually on the same disk. A stalled controller first proposes its own fencing,
-     * for which a successor would wait a session. */
+    /* The metadata is usually on the same disk. A stalled controller first proposes its own
+     * fencing, for which a successor would wait a session. */
     if (was_stalled) {
         meta_resign(broker->meta);
     }

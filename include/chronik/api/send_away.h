@@ -17,7 +17,8 @@
  *
  * A client that finds no other node returns on a new connection, and can read again. A node that
  * has seen so many voters exit that no majority can exist without it sends no client away. A node
- * that knows its metadata to be outdated refuses every fetch, and never names itself as a leader. */
+ * that knows its metadata to be outdated refuses every fetch, and never names itself as a
+ * leader. */
 #ifndef CHRONIK_API_SEND_AWAY_H
 #define CHRONIK_API_SEND_AWAY_H
 

@@ -5,6 +5,7 @@
 #include "placement.h"
 
 #include <chronik/meta/duty.h>
+#include <chronik/meta/impairment.h>
 
 void move_brokers_init(struct move_brokers *m, const struct image *image, struct arena *arena)
 {

@@ -2,6 +2,7 @@
 #include "placement.h"
 
 #include <chronik/meta/duty.h>
+#include <chronik/meta/impairment.h>
 
 unsigned placement_rack_of(const struct image *image, size_t i)
 {
