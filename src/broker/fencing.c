@@ -78,6 +78,10 @@ const struct fencing_reason *fencing_reason(const struct broker *broker)
         "check that the disk of the metadata log has free space, and that the node reaches the "
         "voters",
     };
+    static const struct fencing_reason FOLLOWERS = {
+        "fenced: its followers cannot reach it",
+        "check the firewall and the MTU between the nodes",
+    };
     static const struct fencing_reason EXPIRED = {
         "fenced: the controller has not renewed the lease",
         "check the network between the nodes, and the load and the disks of the voters; on a "
@@ -88,6 +92,9 @@ const struct fencing_reason *fencing_reason(const struct broker *broker)
     }
     if (broker->fencing.disk_hangs) { /* which may be why there is no controller */
         return &DISK;
+    }
+    if (broker->fencing.is_in_the_way) {
+        return &FOLLOWERS;
     }
     if (broker->fencing.no_controller) {
         return &CONTACT;

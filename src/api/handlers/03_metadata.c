@@ -51,6 +51,7 @@ static bool metadata_hides(const struct request *request, const struct image_bro
 {
     const struct api_connection *connection = request_connection(request);
     return broker->impairment == IMPAIRMENT_NO_DESCRIPTORS && broker->id != request->api->node_id &&
+           broker->id != api_controller(request) &&
            image_leader_count(meta_image(request->api->meta), broker->id) == 0 &&
            connection != NULL && !connection_is_own_tool(connection);
 }

@@ -112,7 +112,9 @@ static enum impairment watch_suspect(const struct controller *c, struct controll
 static bool watch_is_full(const struct controller *c, struct node_watch *w,
                           const struct triage_node *nodes, size_t n, uint64_t session_ns)
 {
-    bool was_full = impairment_is_shortage(w->impairment);
+    bool was_full =
+        w->impairment == IMPAIRMENT_FULL_DISK ||
+        (w->impairment == IMPAIRMENT_NO_DESCRIPTORS && w->vitals.room >= VITALS_ROOM_NONE);
     if (!watch_is_recent(c, w, session_ns)) {
         return was_full;
     }

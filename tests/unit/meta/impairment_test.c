@@ -228,7 +228,7 @@ static void a_node_without_descriptors_is_set_aside_unless_all_are(void **state)
     vitals[1].room = vitals[2].room = VITALS_ROOM_AMPLE;
     pass_ms(2 * SESSION_MS);
     expect_state(2, 2, IMPAIRMENT_NO_DESCRIPTORS);
-    vitals[3].room = VITALS_ROOM_AMPLE;
+    vitals[3].room = VITALS_ROOM_SCARCE;
     pass_ms(TICK_MS);
     expect_state(2, 2, IMPAIRMENT_NONE);
     end(&t);
