@@ -375,7 +375,8 @@ def compaction(test):
     broker.start()
     load.create_topic(cleanup_policy="compact", min_cleanable_dirty_ratio="0.3",
                       segment_bytes=max(1 << 20, test.options.megabytes << 20 >> 8))
-    load.start_updates((test.options.megabytes << 20) // record_bytes, keys)
+    # On an idle machine, a shorter load can end before the first compaction.
+    load.start_updates(2 * (test.options.megabytes << 20) // record_bytes, keys)
     most = 0
     try:
         for _ in range(test.rounds(5)):
