@@ -98,8 +98,8 @@ int64_t isr_log_start(const struct partition *p);
 /* Returns true if the set has enough members for acks=all (rule 5). */
 bool isr_is_large_enough(const struct partition *p);
 
-/* Returns true if the high watermark waits for a member whose disk is full, and which the set
- * cannot spare. A write with acks=all would only hold up the later requests of its connection. */
+/* Returns true if the high watermark waits for a member that lacks space or descriptors, and which
+ * the set cannot spare. A write with acks=all would only hold up its connection. */
 bool isr_is_blocked(const struct partition *p);
 
 /* Returns true if the set is too small, although an eligible follower could lead, and enough
