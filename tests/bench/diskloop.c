@@ -1,7 +1,8 @@
 /* diskloop: what the disk can do. diskloop FILE BLOCK_BYTES MILLISECONDS [DEPTH] writes blocks,
  * DEPTH at a time, O_DIRECT | O_DSYNC, round and round in a file that was written before: the bare
  * form of a journal. Prints one line of key=value. The file is removed. With the word
- * "append" in place of DEPTH, one writer extends an empty file: the bare form of a segment. */
+ * "append" in place of DEPTH, one writer extends an empty file: the bare form of a segment. With
+ * "paced", a write is due every 2 ms, and its latency counts from that time. */
 #include "client.h"
 #include "histogram.h"
 
@@ -12,7 +13,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { FILE_BYTES = 64 << 20, ALIGN = 4096, DEPTH_MAX = 64 };
+enum { FILE_BYTES = 64 << 20, ALIGN = 4096, DEPTH_MAX = 64, PACE_NS = 2000000 };
 
 struct load {
     int fd;
@@ -22,6 +23,7 @@ struct load {
     atomic_size_t n_writes;
     pthread_mutex_t lock; /* of `latency` */
     struct histogram *latency;
+    uint64_t due_ns; /* of the next write; 0: the writes are not paced */
 };
 
 static void write_at(int fd, const void *data, size_t len, size_t at)
@@ -36,6 +38,11 @@ static void *writer_run(void *arg)
     struct load *load = arg;
     do { /* at least once, however late the thread starts */
         uint64_t began = now_ns();
+        if (load->due_ns != 0) {
+            usleep((useconds_t)((max_u64(load->due_ns, began) - began + 999) / 1000));
+            began = load->due_ns;
+            load->due_ns += PACE_NS;
+        }
         write_at(load->fd, load->data, load->block, load->n_writes++ * load->block % load->wrap_at);
         uint64_t took = now_ns() - began;
         pthread_mutex_lock(&load->lock);
@@ -49,10 +56,11 @@ int main(int argc, char **argv)
 {
     size_t block = argc == 4 || argc == 5 ? (size_t)strtoull(argv[2], NULL, 10) : 0;
     bool appends = argc == 5 && strcmp(argv[4], "append") == 0;
-    size_t depth = argc == 5 && !appends ? (size_t)strtoull(argv[4], NULL, 10) : 1;
+    bool is_paced = argc == 5 && strcmp(argv[4], "paced") == 0;
+    size_t depth = argc == 5 && !appends && !is_paced ? (size_t)strtoull(argv[4], NULL, 10) : 1;
     if (block == 0 || block % ALIGN != 0 || FILE_BYTES % block != 0 || depth == 0 ||
         depth > DEPTH_MAX) {
-        fail("usage: diskloop FILE BLOCK_BYTES MILLISECONDS [DEPTH|append]");
+        fail("usage: diskloop FILE BLOCK_BYTES MILLISECONDS [DEPTH|append|paced]");
     }
     int fd = open(argv[1], O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_DIRECT | O_DSYNC, 0666);
     if (fd < 0) {
@@ -66,7 +74,9 @@ int main(int argc, char **argv)
     }
     const uint64_t begin = now_ns(), end = begin + (uint64_t)strtoull(argv[3], NULL, 10) * 1000000;
     size_t wrap_at = appends ? SIZE_MAX : FILE_BYTES;
-    struct load load = { fd, data, block, wrap_at, end, 0, PTHREAD_MUTEX_INITIALIZER, latency };
+    struct load load = {
+        fd, data, block, wrap_at, end, 0, PTHREAD_MUTEX_INITIALIZER, latency, is_paced ? begin : 0
+    };
     pthread_t writers[DEPTH_MAX];
     for (size_t i = 0; i < depth; i++) {
         check(pthread_create(&writers[i], NULL, writer_run, &load) == 0);

@@ -1,6 +1,7 @@
 // The Java clients of tests/bench/compare, in one JVM that stays warm. The argument is a file of
 // payloads. Each line of the input is a command with key=value arguments, and gets one line of
 // key=value in response. A key that begins with "+" is a setting of the producer or the topic.
+// "begin" starts "produce" in the background, and "end" stops that producer and returns its line.
 import java.nio.ByteBuffer;
 import java.nio.file.*;
 import java.time.Duration;
@@ -21,6 +22,7 @@ public class Clients {
     static final Duration POLL = Duration.ofMillis(50);
     static final ExecutorService THREADS = Executors.newCachedThreadPool();
     static final Map<String, Admin> ADMINS = new ConcurrentHashMap<>();
+    static final Map<String, Clients> BACKGROUND = new HashMap<>(); // by topic
     static List<String> lines;
 
     final Map<String, String> arguments = new HashMap<>(), settings = new HashMap<>();
@@ -28,8 +30,12 @@ public class Clients {
     final int partitions;
     final byte[][] payloads;
     final LongStream.Builder latencies = LongStream.builder();
-    final AtomicLong consumed = new AtomicLong();
-    volatile long toConsume = Long.MAX_VALUE;
+    final boolean untilRead; // A latency ends at a consumer, instead of at the acknowledgement.
+    final AtomicLong consumed = new AtomicLong(), skipped = new AtomicLong();
+    final AtomicLongArray acknowledged = new AtomicLongArray(24 * 60); // in each period
+    final long[] positions;
+    Future<String> outcome; // of a producer in the background
+    volatile long toConsume = Long.MAX_VALUE, begin, from = Long.MAX_VALUE;
     volatile boolean stopped;
     volatile Exception failure;
 
@@ -41,6 +47,8 @@ public class Clients {
         address = arguments.get("address");
         topic = arguments.get("topic");
         partitions = (int) number("partitions", 1);
+        positions = new long[partitions];
+        untilRead = number("until_read", 0) > 0;
         int size = (int) number("size", lines.get(0).length());
         payloads = lines.stream().map(l -> l.substring(0, size).getBytes()).toArray(byte[][]::new);
     }
@@ -59,17 +67,18 @@ public class Clients {
         all.put("bootstrap.servers", address);
         var bytes = new ByteArraySerializer();
         var producer = new KafkaProducer<>(all, bytes, bytes);
-        for (int p = 0; p < partitions; p++) {
-            producer.send(new ProducerRecord<>(topic, p, new byte[8], payloads[0])).get();
-        }
+        byte[] value = untilRead ? new byte[Long.BYTES] : payloads[0];
+        var sends = IntStream.range(0, partitions)
+            .mapToObj(p -> producer.send(new ProducerRecord<>(topic, p, new byte[8], value)));
+        for (var send : sends.toList()) send.get();
         return producer;
     }
 
     /** Returns a consumer of every step-th partition. */
     Consumer<byte[], byte[]> consumer(int first, int step) {
         var bytes = new ByteArrayDeserializer();
-        var consumer = new KafkaConsumer<>(
-            Map.of("bootstrap.servers", address, "allow.auto.create.topics", false), bytes, bytes);
+        var consumer = new KafkaConsumer<>(Map.of("bootstrap.servers", address,
+            "allow.auto.create.topics", false, "auto.offset.reset", "earliest"), bytes, bytes);
         consumer.assign(IntStream.iterate(first, p -> p < partitions, p -> p + step)
             .mapToObj(p -> new TopicPartition(topic, p)).toList());
         consumer.assignment().forEach(p -> consumer.seek(p, 0));
@@ -78,9 +87,40 @@ public class Clients {
     }
 
     void receive(Consumer<byte[], byte[]> consumer) {
-        int count = consumer.poll(Duration.ofNanos(TIMEOUT_NS)).count();
-        if (count == 0) throw new IllegalStateException("no record has arrived");
-        consumed.addAndGet(count);
+        if (!poll(consumer, Duration.ofNanos(TIMEOUT_NS))) {
+            throw new IllegalStateException("no record has arrived");
+        }
+    }
+
+    /** Records that retention has deleted before they were read count as consumed and skipped. */
+    boolean poll(Consumer<byte[], byte[]> consumer, Duration timeout) {
+        var records = consumer.poll(timeout);
+        long now = System.nanoTime(), advance = 0;
+        for (var record : records) {
+            advance += record.offset() + 1 - positions[record.partition()];
+            positions[record.partition()] = record.offset() + 1;
+            if (untilRead) measure(ByteBuffer.wrap(record.value()).getLong(), now);
+        }
+        skipped.addAndGet(advance - records.count());
+        consumed.addAndGet(advance);
+        return advance > 0;
+    }
+
+    /** Starts consumers, which divide the partitions and run until `toConsume` is reached. */
+    List<Future<?>> startReaders(int count) {
+        var consumers = IntStream.range(0, count).mapToObj(i -> consumer(i, count)).toList();
+        return consumers.stream().<Future<?>>map(consumer -> THREADS.submit(() -> {
+            while (consumed.get() < toConsume) poll(consumer, POLL);
+            close(consumer);
+        })).toList();
+    }
+
+    static void await(List<Future<?>> readers) throws Exception {
+        for (var reader : readers) reader.get(TIMEOUT_NS, TimeUnit.NANOSECONDS);
+    }
+
+    synchronized void measure(long due, long now) {
+        if (due >= from) latencies.add(now - due);
     }
 
     /** Closes without waiting for the last fetch. */
@@ -101,61 +141,93 @@ public class Clients {
             + " mean_us=" + LongStream.of(sorted).sum() / 1e3 / sorted.length;
     }
 
-    /** Sends at full speed, or at a fixed rate with latencies that count from the due time. */
-    String produce(Runnable atStart) throws Exception {
-        long rate = number("rate", 0), keys = number("keys", 0);
-        long records = number("records", Long.MAX_VALUE), sent = 0;
-        int consumers = (int) number("consumers", 0);
-        var random = new SplittableRandom(1);
-        List<Future<?>> readers = new ArrayList<>();
-        try (var producer = producer()) {
-            for (int i = 0; i < consumers; i++) {
-                var consumer = consumer(i, consumers);
-                readers.add(THREADS.submit(() -> {
-                    while (consumed.get() < toConsume) {
-                        consumed.addAndGet(consumer.poll(POLL).count());
-                    }
-                    close(consumer);
-                }));
+    /** Sends every step-th record: at full speed, or at its due time. Returns their number. */
+    long send(Producer<byte[], byte[]> producer, int first, int step) {
+        long rate = number("rate", 0), keys = number("keys", 0), sent = 0;
+        long records = number("records", Long.MAX_VALUE), periodNs = periodNs();
+        long end = from + number("ms", TIMEOUT_NS / 1_000_000) * 1_000_000;
+        var random = new SplittableRandom(1 + first);
+        for (long i = first; i < records && !stopped && failure == null; i += step, sent++) {
+            long due = rate > 0 ? begin + i * SECOND_NS / rate : System.nanoTime();
+            if (due >= end) break;
+            while (rate > 0 && System.nanoTime() < due) {
+                LockSupport.parkNanos(Math.max(PAUSE_NS, due - System.nanoTime()));
             }
-            atStart.run();
-            long begin = System.nanoTime(), from = begin + number("lead_ms", 0) * 1_000_000;
-            long end = from + number("ms", TIMEOUT_NS / 1_000_000) * 1_000_000;
-            for (; sent < records && !stopped && failure == null; sent++) {
-                long due = rate > 0 ? begin + sent * SECOND_NS / rate : System.nanoTime();
-                if (due >= end) break;
-                while (rate > 0 && System.nanoTime() < due) LockSupport.parkNanos(PAUSE_NS);
-                byte[] key = keys == 0 ? null
-                    : ByteBuffer.allocate(8).putLong(random.nextLong(keys)).array();
-                byte[] value = payloads[(int) (sent % payloads.length)];
-                producer.send(new ProducerRecord<>(topic, key, value), (metadata, error) -> {
-                    if (error != null) failure = error;
-                    else if (rate > 0 && due >= from) latencies.add(System.nanoTime() - due);
-                });
-            }
-            producer.flush();
-            long elapsed = System.nanoTime() - begin;
-            if (failure != null) throw failure;
-            toConsume = sent + partitions;
-            for (var reader : readers) reader.get(TIMEOUT_NS, TimeUnit.NANOSECONDS);
-            return result(sent, elapsed);
+            byte[] key = keys == 0 ? null
+                : ByteBuffer.allocate(8).putLong(random.nextLong(keys)).array();
+            byte[] value = payloads[(int) (i % payloads.length)];
+            if (untilRead) value = ByteBuffer.wrap(value.clone()).putLong(due).array();
+            producer.send(new ProducerRecord<>(topic, key, value), (metadata, error) -> {
+                long now = System.nanoTime();
+                acknowledged.incrementAndGet((int) ((now - begin) / periodNs));
+                if (error != null) failure = error;
+                else if (rate > 0 && !untilRead) measure(due, now);
+            });
         }
+        producer.flush();
+        return sent;
     }
 
-    String consume() {
-        var consumer = consumer(0, 1);
-        long begin = System.nanoTime(), before = consumed.get(), records = number("records", 0);
-        while (consumed.get() < records) receive(consumer);
+    long periodNs() {
+        return number("period_ms", 60_000) * 1_000_000;
+    }
+
+    /** Latencies count from the due time. `total_s` includes the consumers' last records. */
+    String produce(Runnable atStart) throws Exception {
+        int count = (int) number("producers", 1);
+        List<Producer<byte[], byte[]>> producers = new ArrayList<>();
+        while (producers.size() < count) producers.add(producer());
+        var readers = startReaders((int) number("consumers", 0));
+        atStart.run();
+        begin = System.nanoTime();
+        from = begin + number("lead_ms", 0) * 1_000_000;
+        var senders = IntStream.range(0, count)
+            .mapToObj(i -> THREADS.submit(() -> send(producers.get(i), i, count))).toList();
+        long sent = 0;
+        for (var sender : senders) sent += sender.get();
         long elapsed = System.nanoTime() - begin;
-        close(consumer);
-        return result(consumed.get() - before, elapsed);
+        if (failure != null) throw failure;
+        toConsume = sent + (long) count * partitions;
+        await(readers);
+        double total = (System.nanoTime() - begin) / 1e9;
+        producers.forEach(Producer::close);
+        var periods = IntStream.range(0, (int) (elapsed / periodNs()))
+            .mapToLong(acknowledged::get).summaryStatistics();
+        return result(sent, elapsed) + " total_s=" + total + " skipped=" + skipped
+            + (periods.getSum() > 0 ? " slowest_period=" + periods.getMin() / periods.getAverage()
+                                    : "");
+    }
+
+    String beginProducing() throws Exception {
+        var started = new CountDownLatch(1);
+        outcome = THREADS.submit(() -> produce(started::countDown));
+        BACKGROUND.put(topic, this);
+        while (!started.await(POLL.toMillis(), TimeUnit.MILLISECONDS)) {
+            if (outcome.isDone()) outcome.get();
+        }
+        return "";
+    }
+
+    String endProducing() throws Exception {
+        var other = BACKGROUND.remove(topic);
+        other.stopped = true;
+        return other.outcome.get();
+    }
+
+    String consume() throws Exception {
+        toConsume = number("records", 0);
+        var readers = startReaders((int) number("consumers", 1));
+        long start = System.nanoTime(), before = consumed.get();
+        await(readers);
+        return result(consumed.get() - before, System.nanoTime() - start);
     }
 
     /** Sends one record at a time, and waits for the acknowledgement and any consumer. */
     String synchronous() throws Exception {
         try (var producer = producer()) {
             var consumer = number("consumers", 0) > 0 ? consumer(0, 1) : null;
-            long begin = System.nanoTime(), end = begin + number("ms", 0) * 1_000_000;
+            begin = System.nanoTime();
+            long end = begin + number("ms", 0) * 1_000_000;
             int sent = 0;
             for (long now = begin; now < end; now = System.nanoTime()) {
                 byte[] value = payloads[sent++ % payloads.length];
@@ -187,9 +259,9 @@ public class Clients {
         var seconds = new FutureTask<>(() -> {
             try {
                 alter(name, Map.of("cleanup.policy", "compact"));
-                long begin = System.nanoTime();
+                long start = System.nanoTime();
                 while (logBytes(name) > bytes / 2) Thread.sleep(POLL.toMillis());
-                return (System.nanoTime() - begin) / 1e9;
+                return (System.nanoTime() - start) / 1e9;
             } finally {
                 stopped = true;
             }
@@ -201,11 +273,14 @@ public class Clients {
     String run(String command) throws Exception {
         switch (command) {
             case "produce": return produce(() -> {});
+            case "begin": return beginProducing();
+            case "end": return endProducing();
             case "consume": return consume();
             case "synchronous": return synchronous();
             case "compact": return compact();
             case "create":
-                var created = new NewTopic(topic, partitions, (short) 1).configs(settings);
+                short replicas = (short) number("replicas", 1);
+                var created = new NewTopic(topic, partitions, replicas).configs(settings);
                 admin().createTopics(List.of(created)).all().get();
                 return "";
             case "alter":

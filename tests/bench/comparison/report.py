@@ -16,9 +16,17 @@ FIGURES = {
     "cpu_s_gb": ("CPU time", "CPU-s/GB", 1, False),
     "of_bare": ("relative to a bare durable append", "times", 1, True),
     "amplification": ("write amplification", "times", 1, False),
+    "written": ("bytes written for each byte of a replica", "times", 1, False),
+    "slowest_period": ("slowest minute, relative to the mean", "times", 1, True),
+    "memory_growth": ("memory in the last minute, relative to the second", "times", 1, False),
+    "new_epochs": ("changes of leaders", "partitions", 1, False),
+    "restart_s": ("restart of a node, until it is in the ISR", "s", 1, False),
     "before_p99_us": ("latency before, p99", "ms", 1e-3, False),
+    "neighbour_p50_us": ("latency of the small records, p50", "ms", 1e-3, False),
+    "neighbour_p99_us": ("latency of the small records, p99", "ms", 1e-3, False),
+    "live_p99_us": ("latency of the live records, p99", "ms", 1e-3, False),
     **{f"{name}_us": (f"latency, {name}", "ms", 1e-3, False)
-       for name in ("mean", "p50", "p99", "p99.9")},
+       for name in ("mean", "p50", "p99", "p99.9", "max")},
 }
 PANEL_WIDTH, LEFT, RIGHT, TOP, BOTTOM, HEIGHT = 440, 60, 410, 40, 260, 340
 
@@ -33,12 +41,17 @@ def series(results, disk, workload, broker, key):
             if (r["disk"], r["workload"], r["broker"]) == (disk, workload, broker)}
 
 
+def rounded(value):
+    """A few runs support only two digits. Hundreds keep their third, so that 104 is not 100."""
+    return show_number(round(value) if 100 <= value < 1000 else float(f"{value:.2g}"))
+
+
 def cell(values, unit, with_range):
     if not values:
         return ""
-    text = f"{show_number(statistics.median(values))} {unit}"
+    text = f"{rounded(statistics.median(values))} {unit}"
     if with_range and len(values) > 1:
-        text += f" ({show_number(min(values))} to {show_number(max(values))})"
+        text += f" ({rounded(min(values))} to {rounded(max(values))})"
     return text
 
 
@@ -61,9 +74,9 @@ def tables(results, with_range):
                                             " or ".join(map(str, counts))]
                 cells += [title, *(cell(found[n].values(), unit, with_range) for n in names)]
                 for name in rivals:
-                    ours = found["chronikd"]
-                    cells.append(cell(ratios(ours.values(), map(found[name].get, ours), more),
-                                      "times", with_range))
+                    ours, theirs = ([statistics.median(found[n].values() or [0])]
+                                    for n in ("chronikd", name))
+                    cells.append(cell(ratios(ours, theirs, more), "times", False))
                 yield "| " + " | ".join(cells) + " |"
         yield ""
 

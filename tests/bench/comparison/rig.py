@@ -2,7 +2,6 @@
 import contextlib
 import itertools
 import json
-import os
 import pathlib
 import random
 import subprocess
@@ -10,13 +9,11 @@ import time
 
 import brokers
 import kafka_jars
+from comparison.nodes import Nodes
 
 RECORD_BYTES = 1024
 PAYLOADS = 4096  # as in rdload.c
-QUIET_BYTES = 256 << 10  # An idle broker writes less in a tenth of a second.
-# These settings only shorten the pauses before a deletion and before a compaction.
-SETTINGS = "log.segment.delete.delay.ms=100\nlog.cleaner.backoff.ms=100\n"
-KAFKA_SETTINGS = SETTINGS + "log.initial.task.delay.ms=100\n"
+QUIET_BYTES = 256 << 10  # An idle node writes less in a tenth of a second.
 
 
 def write_payloads(file):
@@ -45,7 +42,8 @@ class Rig(contextlib.AbstractContextManager):
 
     def __init__(self, options, work):
         self.programs = {"chronikd": options.broker, "old": options.old}
-        self.settings = "".join(f"{line}\n" for line in options.set)
+        self.settings = dict(line.split("=", 1) for line in options.set)
+        self.work = work
         self.tools = brokers.Tools(options.build, False, None)
         self.class_path = kafka_jars.classpath()
         self.topics = (f"bench{n:05}" for n in itertools.count())
@@ -69,23 +67,16 @@ class Rig(contextlib.AbstractContextManager):
         return brokers.parse(line)
 
     @contextlib.contextmanager
-    def started(self, name, folder):
-        """Yields a new broker."""
-        if name in self.programs:
-            broker = brokers.Chronikd(self.tools, folder, self.programs[name])
-            broker.settings = SETTINGS + (self.settings if name == "chronikd" else "")
-        else:
-            broker = brokers.Kafka(self.tools, folder, self.class_path)
-            broker.settings = KAFKA_SETTINGS
-        try:
-            broker.start()
-            yield broker
-            self.java(broker, "disconnect")
-        except RuntimeError as error:
-            log = (broker.folder / "log").read_text(errors="replace").splitlines()[-20:]
-            raise RuntimeError("\n".join([str(error), f"The log of {name}:", *log])) from error
-        finally:
-            broker.remove()
+    def started(self, name, disks):
+        """Yields a new broker, with a node on each of the disks."""
+        with Nodes(name, self.programs.get(name), self.settings if name == "chronikd" else {},
+                   disks, self.work) as broker:
+            try:
+                broker.start()
+                yield broker
+                self.java(broker, "disconnect")
+            except RuntimeError as error:
+                raise RuntimeError(f"{error}\n{broker.last_messages()}") from error
 
 
 class Turn:
@@ -99,17 +90,18 @@ class Turn:
     def records(self, megabytes):
         return int(megabytes * 1e6 * self.scale / RECORD_BYTES)
 
-    def topic(self, partitions=1):
+    def topic(self, partitions=1, settings=()):
+        """Creates a topic with a replica on every node."""
         self.topics.append(next(self.rig.topics))
-        self.java("create", ["flush.messages=1"] if self.name == "synced" else [],
-                  topic=self.topics[-1], partitions=partitions)
+        self.java("create", [*settings, *["flush.messages=1"] * (self.name == "synced")],
+                  topic=self.topics[-1], partitions=partitions, replicas=len(self.broker.nodes))
         return self.topics[-1]
 
     def timed(self, function, *args, **arguments):
         """Adds the broker's CPU time to the figures that the function returns."""
-        before = brokers.cpu_s(self.broker.pid)
+        before = self.broker.cpu_s()
         line = function(*args, **arguments)
-        return {**line, "cpu_s": brokers.cpu_s(self.broker.pid) - before}
+        return {**line, "cpu_s": self.broker.cpu_s() - before}
 
     def java(self, command, settings=(), **arguments):
         return self.timed(self.rig.java, self.broker, command, settings, **arguments)
@@ -118,17 +110,24 @@ class Turn:
         return self.timed(self.rig.tools.run, "rdload", command, topic, self.rig.payloads, records,
                           ms, rate, f"bootstrap.servers={self.broker.address}", *settings)
 
+    @contextlib.contextmanager
+    def producing(self, settings=(), **arguments):
+        """Runs a producer in the background. The yielded dictionary gets its figures at the end."""
+        figures = {}
+        self.java("begin", settings, ms=24 * 3600 * 1000, **arguments)
+        yield figures
+        figures.update(self.rig.java(self.broker, "end", topic=arguments["topic"]))
+
     def files(self, topic):
-        return [name for folder, _, names in os.walk(self.broker.folder) if topic in folder
-                for name in names]
+        return [path.name for path in self.broker.files(topic)]
 
     def settle(self):
-        """Waits until the broker has stopped writing and its file system has no dirty pages."""
+        """Waits until the broker has stopped writing and its file systems have no dirty pages."""
         def is_quiet():
             before = self.broker.written_bytes()
-            subprocess.run(["sync", "--file-system", self.broker.folder], check=True)
+            self.broker.sync()
             time.sleep(0.1)
-            return self.broker.written_bytes() - before < QUIET_BYTES
+            return self.broker.written_bytes() - before < QUIET_BYTES * len(self.broker.nodes)
         wait_for(is_quiet, f"the last write of {self.name}")
 
     def run(self, function):
@@ -138,4 +137,4 @@ class Turn:
             self.java("delete", topic=topic)
         wait_for(lambda: not any(map(self.files, self.topics)), f"a deletion on {self.name}")
         self.settle()
-        return {**line, "cpu_s_gb": line["cpu_s"] / line["mb"] * 1000}
+        return {**line, "cpu_s_gb": line["cpu_s"] / line["mb"] * 1000} if "cpu_s" in line else line

@@ -8,7 +8,7 @@ import subprocess
 
 from disk import own_mounts
 
-BYTES = 4 << 30  # of memory
+BYTES = 3 << 30  # of memory
 DELAY_US = 900  # The loop device and FUSE add the rest of a millisecond.
 IOPS = 3000
 BYTES_PER_SECOND = 125_000_000
@@ -21,8 +21,9 @@ def run(*command, **options):
 
 @contextlib.contextmanager
 def mounted(tools, work):
-    """Yields the volume's directory. A process can use this function once."""
+    """Yields the volume's directory."""
     image, path = work / "volume.img", work / "volume"
+    work.mkdir()
     image.touch()
     path.mkdir()
     with contextlib.ExitStack() as stack:

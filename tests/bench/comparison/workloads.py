@@ -1,10 +1,12 @@
-"""The workloads of tests/bench/compare. Each function takes a Turn and returns its figures."""
+"""The workloads of tests/bench/compare. Each function takes a Turn and returns its figures. This
+file has the functions for one node, and production.py has those for three nodes."""
 import re
 import subprocess
 import time
 import typing
 from functools import partial
 
+from comparison import production
 from comparison.rig import RECORD_BYTES, wait_for
 
 LARGE = ["batch.size=1000000"]
@@ -22,6 +24,7 @@ class Workload(typing.NamedTuple):
     figures: tuple = THROUGHPUT
     needs_new_broker: bool = False
     with_kafka: bool = True
+    nodes: int = 1
 
 
 def saturate(turn, settings=(), partitions=1, consumers=0):
@@ -30,7 +33,7 @@ def saturate(turn, settings=(), partitions=1, consumers=0):
 
 
 def large_batches(turn):
-    bare = turn.rig.tools.run("diskloop", turn.broker.folder / "bare", 1 << 20,
+    bare = turn.rig.tools.run("diskloop", turn.broker.disks[0] / "bare", 1 << 20,
                               min(turn.ms, 1500), "append")["mb_s"]
     turn.settle()
     line = saturate(turn, LARGE)
@@ -115,7 +118,32 @@ def rdkafka_read(turn):
                         topic=topic, records=records)
 
 
+def on_three_nodes(title, function, figures):
+    return Workload(title, function, figures, nodes=3)
+
+
 WORKLOADS = {
+    "sustained": on_three_nodes(
+        "batches of 128 KiB at full speed, beside 100 small records/s", production.sustained,
+        (*THROUGHPUT, "neighbour_p50_us", "neighbour_p99_us", "written", "of_bare")),
+    "long": on_three_nodes("the sustained load for ten minutes", production.long,
+                           ("mb_s", "slowest_period", "memory_growth", "new_epochs")),
+    "keyed": on_three_nodes("keyed records to 100 partitions at full speed", production.keyed,
+                            (*THROUGHPUT, "written")),
+    "default": on_three_nodes("a producer with the default settings", production.default,
+                              (*THROUGHPUT, "written")),
+    "backlog": on_three_nodes("reading a backlog from the disk, beside 5,000 records/s",
+                              production.backlog, (*THROUGHPUT, "live_p99_us")),
+    **{f"rate-{rate}": on_three_nodes(f"{rate:,} records/s to 100 partitions",
+                                      partial(production.rate, records_s=rate),
+                                      (*LATENCY, "written"))
+       for rate in (500, 20_000, 50_000)},
+    "lone": on_three_nodes("one record at a time", partial(synchronous, settings=["linger.ms=0"]),
+                           ("p50_us", "p99_us")),
+    "restart": on_three_nodes("a rolling restart under 5,000 records/s", production.restart,
+                              ("restart_s", "p99_us", "max_us")),
+    "bare": Workload("a bare loop of 500 durable writes/s, beside an idle broker", production.bare,
+                     ("p50_us", "p99_us", "p99.9_us"), with_kafka=False, nodes=3),
     "first-run": Workload("kafka-producer-perf-test sends 100 MB from a new JVM to a new broker",
                           first_run, needs_new_broker=True),
     "defaults": Workload("a producer with the default settings", saturate),
@@ -161,6 +189,8 @@ WORKLOADS = {
 }
 
 SETS = {
+    "production": "sustained keyed default backlog rate-500 rate-50000 bare volume:sustained "
+                  "volume:keyed volume:default volume:backlog volume:rate-20000 volume:lone",
     "main": "steady-50 zstd consumers large read-large compaction first-writes volume:steady-10 "
             "volume:steady-30 volume:steady-60 volume:read-large",
     "more-local": "first-run defaults acks-1 lz4 read-defaults end-to-end sync wide",
