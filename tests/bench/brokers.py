@@ -23,6 +23,9 @@ from broker import free_ports  # noqa: E402
 
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"  # for Kafka, which has to be formatted
 API_VERSIONS = 18
+# The folders of a build that have the programs. All other programs are in tests/bench.
+FOLDERS = {"chronikd": "src/chronikd", "chronikctl": "src/chronikctl", "chaos_load": "chaos",
+           "crash_load": "tests/system/crash"}
 
 
 def parse(line):
@@ -53,6 +56,12 @@ def memory_mb(pid, kind="RssAnon"):
         return next(int(line.split()[1]) for line in f if line.startswith(kind)) / 1024
 
 
+def written_bytes(pid):
+    """The bytes that a process has written to disks so far."""
+    with open(f"/proc/{pid}/io", encoding="ascii") as f:
+        return next(int(line.split()[1]) for line in f if line.startswith("write_bytes"))
+
+
 def bound_memory():
     """A mistake in a load must end the generator, not everything else on the machine."""
     resource.setrlimit(resource.RLIMIT_AS, (4 << 30, resource.RLIM_INFINITY))
@@ -62,8 +71,8 @@ def build_missing(build, program, *tools):
     """Builds those of the tools that the build folder lacks, and `program` if it is the folder's
     own chronikd. A name that begins with "lib" is a library for LD_PRELOAD."""
     missing = [tool.removeprefix("lib").removesuffix(".so") for tool in tools
-               if not (build / "tests" / "bench" / tool).exists()]
-    if program == build / "src" / "chronikd" / "chronikd" and not program.exists():
+               if not Tools(build).path(tool).exists()]
+    if program == Tools(build).path("chronikd") and not program.exists():
         missing.append("chronikd")
     elif program and not program.exists():
         sys.exit(f"there is no {program}")
@@ -79,13 +88,18 @@ def build_missing(build, program, *tools):
 class Tools:
     """The C programs, and how they are started."""
 
-    def __init__(self, build, pin, raw):
-        self.folder = pathlib.Path(build) / "tests" / "bench"
+    def __init__(self, build, pin=False, raw=None, paths=None):
+        self.build = pathlib.Path(build)
+        self.folder = self.build / "tests" / "bench"
         self.pin = pin  # the broker on CPU 0, the generator on CPU 1
         self.raw = raw  # a file for every line, or None
+        self.paths = paths or {}  # of the programs that do not come from the build
+
+    def path(self, tool):
+        return self.paths.get(tool) or self.build / FOLDERS.get(tool, "tests/bench") / tool
 
     def run(self, tool, *args):
-        command = [str(self.folder / tool)] + [str(a) for a in args]
+        command = [str(word) for word in (self.path(tool), *args)]
         starts_a_broker = args[0] == "first"
         if self.pin and not starts_a_broker:
             command = ["taskset", "-c", "1"] + command

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 
 from broker import Chronikd, Kafka
-from brokers import cpu_s, memory_mb
+from brokers import cpu_s, memory_mb, written_bytes
 from cluster import Cluster, KafkaCluster
 from comparison import limits
 
@@ -93,9 +93,7 @@ class Nodes(contextlib.ExitStack):
 
     def written_bytes(self):
         """Returns the bytes that the processes have written so far."""
-        lines = [line for node in self.nodes
-                 for line in pathlib.Path(f"/proc/{node.pid()}/io").read_text("ascii").splitlines()]
-        return sum(int(line.split()[1]) for line in lines if line.startswith("write_bytes"))
+        return sum(written_bytes(node.pid()) for node in self.nodes)
 
     def device_bytes(self):
         """Returns the bytes that have reached the disks so far, with the file systems' metadata."""

@@ -4,15 +4,16 @@ A page encloses each table in two comments. The first comment says what the tabl
 
     <!-- results: sustained volume:keyed/mb_s,written -->     some figures; by default the first
     <!-- all results: production main -->                     all figures of workloads and sets
+    <!-- results: scale/busy/mb_s disk/64k@java -->           workloads of suites
+    <!-- all results: mirror scale/million -->                whole suites, too
     <!-- end of results -->
 """
-import json
 import pathlib
 import re
 import statistics
 
-from comparison import report
-from comparison.workloads import SETS, WORKLOADS
+from comparison import catalog, report
+from comparison.results import Results
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "docs" / "develop" / "results.jsonl"
@@ -22,37 +23,43 @@ EXHAUSTED = 0.9  # of the cores' time
 
 
 def locate(word):
-    """Returns the disk and the name of a workload."""
-    name = word.removeprefix("volume:")
-    return "local" if name == word else "volume", name
+    """Returns the disk and the full name of each workload that a word stands for."""
+    suite_name, name, parameters = catalog.split(word)
+    suite = catalog.suite(suite_name)
+    return [catalog.locate(suite_name, member, parameters)
+            for member in catalog.members(suite, name) or suite.workloads]
 
 
-def summary_cell(results, key):
+def summary_cell(results, key, figure):
     """A dagger marks a latency that was measured on exhausted cores."""
-    _, unit, factor, _ = report.FIGURES[key]
-    text = report.cell([result["figures"][key] * factor for result in results], unit, False)
+    values = [r["figures"][key] * figure.factor for r in results if key in r["figures"]]
     busy = [result["figures"].get("cores_busy", 0) for result in results]
-    return text + " †" * (bool(results) and unit == "ms" and statistics.median(busy) >= EXHAUSTED)
+    return report.cell(values, figure.unit, False) + \
+        " †" * (bool(values) and figure.unit == "ms" and statistics.median(busy) >= EXHAUSTED)
 
 
 def summary(results, words):
-    yield "| workload | disk | measurement | chronikd | Kafka 4.4 |"
-    yield "|---|---|---|---|---|"
+    """Kafka's column is left out if it would be empty."""
+    lines = [["workload", "disk", "measurement", "chronikd", "Kafka 4.4"]]
     for word in words:
-        workload, _, keys = word.partition("/")
-        disk, name = locate(workload)
+        parts = word.split("/")
+        n_parts = 2 if parts[0] in catalog.SUITES else 1  # of the workload's name
+        disk, name = locate("/".join(parts[:n_parts]))[0]
+        figures = report.figures_of(name)
         found = [[r for r in results if (r["disk"], r["workload"], r["broker"]) == (disk, name, b)]
                  for b in ("chronikd", "kafka")]
         if not found[0]:
-            raise RuntimeError(f"{RESULTS} has no result of {workload}")
-        for i, key in enumerate(keys.split(",") if keys else WORKLOADS[name].figures[:1]):
-            cells = ["", ""] if i else [WORKLOADS[name].title, report.DISKS[disk]]
-            cells += [report.FIGURES[key][0], *(summary_cell(one, key) for one in found)]
-            yield "| " + " | ".join(cells) + " |"
+            raise RuntimeError(f"{RESULTS} has no result of {word}")
+        for i, key in enumerate(parts[-1].split(",") if parts[n_parts:] else list(figures)[:1]):
+            cells = ["", ""] if i else [catalog.find(name).title, report.DISKS[disk]]
+            lines.append([*cells, figures[key].title,
+                          *(summary_cell(one, key, figures[key]) for one in found)])
+    with_kafka = any(cells[-1] for cells in lines[1:])
+    return report.markdown(*(cells if with_kafka else cells[:-1] for cells in lines))
 
 
 def details(results, words):
-    chosen = {locate(member) for word in words for member in SETS.get(word, word).split()}
+    chosen = {member for word in words for member in locate(word)}
     if missing := chosen - {(r["disk"], r["workload"]) for r in results}:
         raise RuntimeError(f"{RESULTS} has no result of {sorted(missing)}")
     return report.tables([r for r in results if (r["disk"], r["workload"]) in chosen], False)
@@ -60,7 +67,7 @@ def details(results, words):
 
 def generated():
     """Yields each file that depends on the saved results, with the text that it should have."""
-    results = [json.loads(line) for line in RESULTS.read_text("ascii").splitlines()]
+    results = Results(RESULTS)
 
     def table(match):
         lines = (details if match[2] else summary)(results, match[3].split())

@@ -1,13 +1,19 @@
 """Markdown tables and an SVG plot, from the saved results of tests/bench/compare."""
+import itertools
 import math
 import statistics
+import typing
 
+from comparison import catalog
+from comparison.declarations import Mark
 from comparison.workloads import WORKLOADS
-from figures import ratios, show_number
 
 DISKS = {"local": "local disk", "volume": "cloud volume"}
 BROKERS = {"chronikd": "chronikd", "old": "other build", "kafka": "Kafka 4.4",
-           "synced": "Kafka 4.4, synced"}
+           "synced": "Kafka 4.4, synced", "smaller": "chronikd, smaller size",
+           "tls": "chronikd, TLS", "offload": "offloading", "offload-tls": "offloading, TLS",
+           "kafka-tls": "Kafka 4.4, TLS", "null": "null sink"}
+RIVALS = ("old", "kafka", "null")  # Each gets a column for chronikd's advantage.
 STROKES = {"chronikd": ("#0072b2", "none"), "old": ("#777777", "2 3"),
            "kafka": ("#d55e00", "8 3"), "synced": ("#009e73", "8 3 2 3")}
 # key: (title, unit, factor, more is better)
@@ -31,14 +37,52 @@ FIGURES = {
 PANEL_WIDTH, LEFT, RIGHT, TOP, BOTTOM, HEIGHT = 440, 60, 410, 40, 260, 340
 
 
+class Figure(typing.NamedTuple):
+    title: str
+    unit: str
+    factor: float
+    more_is_better: bool
+    marks: list
+
+
+def figures_of(workload):
+    """Returns the figures that a workload declares, by their keys. Of those with their own title,
+    rates and the figures with a lower limit are better when they are higher."""
+    found = {}
+    for entry in catalog.find(workload).figures:
+        key, *rest = [entry] if isinstance(entry, str) else entry
+        marks = [mark for mark in rest if isinstance(mark, Mark)]
+        if len(marks) == len(rest):
+            found[key] = Figure(*FIGURES[key], marks)
+        else:
+            title, unit = rest[:2]
+            found[key] = Figure(title, unit, 1e-3 if key.endswith("_us") and unit == "ms" else 1,
+                                unit.endswith("/s") or any(m.more_is_better for m in marks), marks)
+    return found
+
+
 def among(results, field, names):
     return [name for name in names if any(result[field] == name for result in results)]
 
 
-def series(results, disk, workload, broker, key):
-    """Returns a figure's value in each run."""
-    return {r["run"]: r["figures"][key] * FIGURES[key][2] for r in results
-            if (r["disk"], r["workload"], r["broker"]) == (disk, workload, broker)}
+def in_order(results, field, names):
+    """Returns the values of a field: first those among `names`, and then the others."""
+    return list(dict.fromkeys(among(results, field, names) + [r[field] for r in results]))
+
+
+def rows(results, workload):
+    """Yields each measured figure of a workload, with the values of each broker's runs."""
+    for key, figure in figures_of(workload).items():
+        found = {}
+        for r in results:
+            if r["workload"] == workload and key in r["figures"]:
+                found.setdefault(r["broker"], []).append(r["figures"][key] * figure.factor)
+        if found:
+            yield figure, found
+
+
+def show_number(value):
+    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
 
 
 def rounded(value):
@@ -55,30 +99,78 @@ def cell(values, unit, with_range):
     return text
 
 
-def tables(results, with_range):
-    """Yields the lines of one table for each disk."""
-    for disk in among(results, "disk", DISKS):
-        here = [result for result in results if result["disk"] == disk]
-        names = among(here, "broker", BROKERS)
-        rivals = [name for name in names if name in ("old", "kafka") and "chronikd" in names]
-        heading = [f"workload on the {DISKS[disk]}", "runs", "measurement",
-                   *map(BROKERS.get, names), *(f"advantage over {BROKERS[n]}" for n in rivals)]
-        yield "| " + " | ".join(heading) + " |"
-        yield "|---" * len(heading) + "|"
-        for workload in among(here, "workload", WORKLOADS):
-            for i, key in enumerate(WORKLOADS[workload].figures):
-                title, unit, _, more = FIGURES[key]
-                found = {name: series(here, disk, workload, name, key) for name in names}
-                counts = sorted({len(runs) for runs in found.values() if runs})
-                cells = ["", ""] if i else [f"`{workload}`: {WORKLOADS[workload].title}",
-                                            " or ".join(map(str, counts))]
-                cells += [title, *(cell(found[n].values(), unit, with_range) for n in names)]
-                for name in rivals:
-                    ours, theirs = ([statistics.median(found[n].values() or [0])]
-                                    for n in ("chronikd", name))
-                    cells.append(cell(ratios(ours, theirs, more), "times", False))
-                yield "| " + " | ".join(cells) + " |"
-        yield ""
+def advantage(figure, found, rival):
+    """Returns how many times better chronikd's median is, or 0 if that is unknown."""
+    ours, theirs = (statistics.median(found.get(name, [0])) for name in ("chronikd", rival))
+    if min(ours, theirs) <= 0:
+        return 0
+    return ours / theirs if figure.more_is_better else theirs / ours
+
+
+def verdicts(figure, found):
+    """Yields a text for each mark that can be judged, and whether the mark is met."""
+    for limit, more, of, in_each_run in figure.marks:
+        if "chronikd" in found and (not of or of in found):
+            worst = min if more else max
+            value = (worst if in_each_run else statistics.median)(found["chronikd"])
+            bound = limit * (statistics.median(found[of]) if of else 1)
+            yield (f"at {'least' if more else 'most'} {show_number(limit)} " +
+                   (f"times {BROKERS[of]}" if of else figure.unit) + " in each run" * in_each_run,
+                   value >= bound if more else value <= bound)
+
+
+def missed_marks(results):
+    return [f"{workload} misses a mark: {figure.title}, {text}"
+            for workload in in_order(results, "workload", [])
+            for figure, found in rows(results, workload)
+            for text, is_met in verdicts(figure, found) if not is_met]
+
+
+def wins_of_kafka(results):
+    """Yields a paragraph about the workloads whose first figure is better on Kafka."""
+    times = {workload: advantage(*next(rows(results, workload)), "kafka")
+             for workload in in_order(results, "workload", [])}
+    if any(times.values()):
+        wins = [f"`{name}`" for name in sorted(times, key=times.get) if 0 < times[name] < 1]
+        yield f"Kafka is better in {', '.join(wins) or 'no workload'}.\n\n"
+
+
+def table(results, with_range, with_marks):
+    """Yields the cells of one suite on one disk. A "!" marks figures that others disturbed."""
+    names = in_order(results, "broker", BROKERS)
+    workloads = in_order(results, "workload", WORKLOADS)
+    rivals = [name for name in names if name in RIVALS and "chronikd" in names]
+    with_marks &= any(figure.marks for name in workloads for figure in figures_of(name).values())
+    disturbed = {(r["workload"], r["broker"]) for r in results if r["figures"].get("disturbed")}
+    yield [f"workload on the {DISKS[results[0]['disk']]}", "runs", "measurement",
+           *(BROKERS.get(name, name) for name in names),
+           *(f"advantage over {BROKERS[name]}" for name in rivals), *["mark"] * with_marks]
+    for workload in workloads:
+        for i, (figure, found) in enumerate(rows(results, workload)):
+            cells = ["", ""] if i else [f"`{workload}`: {catalog.find(workload).title}",
+                                        " or ".join(map(str, sorted({*map(len, found.values())})))]
+            cells += [figure.title, *(cell(found.get(name), figure.unit, with_range) +
+                                      " !" * (name in found and (workload, name) in disturbed)
+                                      for name in names)]
+            advantages = [advantage(figure, found, name) for name in rivals]
+            cells += [cell([times], "times", False) if times else "" for times in advantages]
+            yield cells + ["; ".join(f"{text}: {'met' if is_met else 'MISSED'}"
+                                     for text, is_met in verdicts(figure, found))] * with_marks
+
+
+def markdown(heading, *lines):
+    yield "| " + " | ".join(heading) + " |"
+    yield "|---" * len(heading) + "|"
+    yield from ("| " + " | ".join(cells) + " |" for cells in lines)
+
+
+def tables(results, with_range, with_marks=False):
+    """Yields the lines of one table for each suite and each disk."""
+    for suite, disk in itertools.product(["", *catalog.SUITES], DISKS):
+        if here := [r for r in results
+                    if r["disk"] == disk and catalog.split(r["workload"])[0] == suite]:
+            yield from markdown(*table(here, with_range, with_marks))
+            yield ""
 
 
 def label(x, y, text, anchor="middle"):
@@ -110,8 +202,10 @@ def panel(results, disk):
     for rate in range(0, rate_max + 1, 10):
         yield label(place(rate, 1)[0], BOTTOM + 18, rate)
     for name in among(results, "broker", BROKERS):
-        points = [place(rate, statistics.median(runs.values())) for workload, rate in rates.items()
-                  if (runs := series(results, disk, workload, name, "p99_us"))]
+        runs = {rate: [r["figures"]["p99_us"] / 1000 for r in results
+                       if (r["disk"], r["workload"], r["broker"]) == (disk, workload, name)]
+                for workload, rate in rates.items()}
+        points = [place(rate, statistics.median(ms)) for rate, ms in runs.items() if ms]
         yield line(points, *STROKES[name])
         for x, y in points:
             yield f'<circle cx="{x:.1f}" cy="{y:.1f}" r="3" fill="{STROKES[name][0]}"/>'

@@ -44,7 +44,7 @@ class Rig(contextlib.AbstractContextManager):
         self.programs = {"chronikd": options.broker, "old": options.old}
         self.settings = dict(line.split("=", 1) for line in options.set)
         self.work = work
-        self.tools = brokers.Tools(options.build, False, None)
+        self.tools = brokers.Tools(options.build)
         self.class_path = kafka_jars.classpath()
         self.topics = (f"bench{n:05}" for n in itertools.count())
         self.payloads = work / "payloads"

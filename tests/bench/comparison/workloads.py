@@ -3,10 +3,10 @@ file has the functions for one node, and production.py has those for three nodes
 import re
 import subprocess
 import time
-import typing
 from functools import partial
 
 from comparison import production
+from comparison.declarations import THROUGHPUT, Workload
 from comparison.rig import RECORD_BYTES, wait_for
 
 LARGE = ["batch.size=1000000"]
@@ -14,17 +14,7 @@ STEADY = ["linger.ms=1", "batch.size=1048576"]  # as in the OpenMessaging benchm
 MEGABYTES_MAX = 1000  # of a turn at full speed
 KEYS = 1_000_000
 
-THROUGHPUT = ("mb_s", "cpu_s_gb")
 LATENCY = ("p50_us", "p99_us", "p99.9_us", "cpu_s_gb")
-
-
-class Workload(typing.NamedTuple):
-    title: str
-    function: typing.Callable
-    figures: tuple = THROUGHPUT
-    needs_new_broker: bool = False
-    with_kafka: bool = True
-    nodes: int = 1
 
 
 def saturate(turn, settings=(), partitions=1, consumers=0):
