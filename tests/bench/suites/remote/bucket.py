@@ -1,11 +1,9 @@
-"""What the rows of tests/bench/remote work with: a store, a slow link to it, and nodes."""
+"""What the workloads of tiered storage work with: a store, a slow link to it, and nodes."""
 
 import contextlib
 import os
 import pathlib
 import socket
-import subprocess
-import tempfile
 import threading
 import time
 
@@ -15,6 +13,7 @@ import wire
 from broker import Failed, free_ports, wait_until
 from certificates import Authority
 from cluster import Cluster
+from comparison.results import progress
 
 REMOTE = "kafka_server_brokertopicmetrics_remote"
 FLUSH, SEGMENT = "chronik.remote.flush.interval.ms", "chronik.remote.segment.bytes"
@@ -66,9 +65,22 @@ class Link:
 class Nodes(tiered.Tiered):
     """With the settings that users get."""
 
-    def __init__(self, options, work, ids, settings):
-        Cluster.__init__(self, work, options.binary, ids, settings)
-        self.program, self.options, self.n_written = options.ctl, options, 0
+    def __init__(self, bench, bucket=None, ids=(1,), start=True):
+        Cluster.__init__(self, bench.folder(), bench.program, ids,
+                         {**(bucket.settings if bucket else {}), **bench.settings})
+        self.program, self.bench, self.n_written = bench.tools.path("chronikctl"), bench, 0
+        bench.callback(self.kill_all)
+        bench.callback(self.show_troubles)
+        if start:
+            self.start()
+
+    def show_troubles(self):
+        """The first warnings and errors about the bucket explain odd figures."""
+        lines = [line for broker in self.nodes.values() if broker.starts
+                 for line in broker.output().splitlines()
+                 if "ERROR" in line or "WARN" in line and "bucket" in line]
+        for line in lines[:3]:
+            progress(f"log: {line}")
 
     def set(self, name, to=None):
         """A setting of the whole cluster; without `to` its default."""
@@ -86,13 +98,6 @@ class Nodes(tiered.Tiered):
                         "the error of CreateTopics")
         self.wait_for_isr(topic, len(replicas[0]), 120)
 
-    def loadgen(self, mode, topic, **values):
-        """Starts it; result() waits."""
-        words = [word for name, value in values.items()
-                 for word in ("--" + name.replace("_", "-"), str(value))]
-        return subprocess.Popen([self.options.loadgen, mode, "--connect", self[1].bootstrap,
-                                 "--topic", topic, *words], stdout=subprocess.PIPE, text=True)
-
     def fill(self, topic, megabytes):
         """Records of 1,000 random bytes; returns their number."""
         for at in range(0, megabytes, 2000):
@@ -103,8 +108,8 @@ class Nodes(tiered.Tiered):
     def touch(self, topic, partitions):
         """Each partition gets a few records. A load that is too short ends within its round."""
         for ms in (1, 10, 100, 1000, 10000):
-            result(self.loadgen("round", topic, partitions=partitions, size=1000, ms=ms,
-                                warmup_ms=0, requests=-(-partitions // 1000)))
+            self.bench.load(self[1], "round", topic=topic, partitions=partitions, size=1000, ms=ms,
+                            warmup_ms=0, requests=-(-partitions // 1000))
             if self.offset(tiered.LATEST, partitions - 1) > 0:
                 return
         raise Failed("the last partition has no record")
@@ -131,64 +136,27 @@ class Nodes(tiered.Tiered):
                                      REMOTE + "deleterequests_total",
                                      "chronikd_remote_list_requests_total")))
 
-    def cpu_s(self):
-        fields = self.proc("stat").rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    def peak_mib(self):
-        return int(self.proc("status").partition("VmHWM:")[2].split()[0]) / 1024
+class Bucket:
+    """A running store, and the settings with which nodes use it."""
 
-    def proc(self, name):
-        return pathlib.Path("/proc/%d/%s" % (self[1].pid(), name)).read_text("utf-8")
-
-
-def result(process):
-    """The numbers that loadgen prints."""
-    line = process.communicate()[0]
-    if process.returncode != 0:
-        raise Failed("loadgen ended with %d" % process.returncode)
-    return {name: float(value) for name, value in (word.split("=") for word in line.split()[1:])}
-
-
-def say_troubles(nodes):
-    """The first warnings and errors about the bucket: they explain odd figures."""
-    lines = [line for broker in nodes.nodes.values() if broker.starts
-             for line in broker.output().splitlines()
-             if "ERROR" in line or "WARN" in line and "bucket" in line]
-    for line in lines[:3]:
-        print("  log: " + line, flush=True)
-
-
-class Rig(contextlib.ExitStack):
-    """One row's processes and files, which go when it is left."""
-
-    def __init__(self, options):
-        super().__init__()
-        self.options = options
-        self.store = self.link = self.url = None
-        self.settings = {}
-
-    def folder(self, parent=None):
-        return self.enter_context(tempfile.TemporaryDirectory(prefix="remote-bench-",
-                                                              dir=parent or self.options.work))
-
-    def start_store(self, tls=False, link=False):
-        work = self.folder(self.options.store_work)
+    def __init__(self, bench, tls=False, link=False):
+        work = str(bench.folder(bench.o.store_work))
         authority = Authority(work, "authority") if tls else None
-        self.store = s3_programs.STORES[self.options.store](work, authority)
-        self.callback(self.store.kill)
+        self.store = s3_programs.STORES[bench.o.store](work, authority)
+        bench.callback(self.store.kill)
         self.store.start()
-        self.url = self.store.url
+        self.url, self.delay_s = self.store.url, bench.o.delay_ms / 1000
         if link:
             self.link = Link(self.store.port)
-            self.callback(self.link.close)
+            bench.callback(self.link.close)
             self.url = self.url.replace(":%d/" % self.store.port, ":%d/" % self.link.port)
         self.settings = {"chronik.remote": self.url,
                          "chronik.remote.access.key": s3_programs.ACCESS_KEY,
                          "chronik.remote.secret.key": s3_programs.SECRET_KEY,
                          **({"chronik.remote.truststore": authority.certificate} if tls else {})}
 
-    def set_store_aside(self):
+    def set_aside(self):
         """The store runs only while no node needs the processor, as if it had its own."""
         with contextlib.suppress(OSError):  # most kernels schedule a session as a group
             pathlib.Path("/proc/%d/autogroup" % self.store.pid()).write_text("19", "ascii")
@@ -197,13 +165,7 @@ class Rig(contextlib.ExitStack):
                 os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
 
     def slow_down(self, rate=0):
-        self.link.delay_s, self.link.rate = self.options.delay_ms / 1000, rate
+        self.link.delay_s, self.link.rate = self.delay_s, rate
 
-    def nodes(self, ids=(1,), start=True):
-        """With the bucket, if the store has been started."""
-        nodes = Nodes(self.options, self.folder(), ids, self.settings)
-        self.callback(nodes.kill_all)
-        self.callback(say_troubles, nodes)
-        if start:
-            nodes.start()
-        return nodes
+    def manifest_bytes(self, partition=0):
+        return max(size for key, size in self.store.sizes().items() if f"/{partition}/m-" in key)
