@@ -7,24 +7,22 @@ import time
 import brokers
 import wire
 from broker import Failed, wait_until
+from comparison.declarations import at_most
 from joiner import Joiner
-from scale_rig import SMALLER, Row, at_most
+from suites.scale.sizes import sized
 
 SMALL_JOURNAL = {"chronik.journal.bytes": 16 << 20, "chronik.journal.chunk.bytes": 2 << 20}
 PATIENCE_S = 120
 
 
-def start_nodes(rig, n, settings):
+def start_nodes(bench, n, settings):
     """Three voters, and nodes that join them."""
-    cluster = rig.cluster(settings=settings)
-    cluster.start()
+    cluster = bench.cluster(settings, clocked=True)
     members = [peer.split("@")[1] for peer in cluster[1].peers.split(",")]
     for node in range(4, n + 1):
-        cluster.clocks[node] = brokers.TurnClock(rig.tools, rig.folder / f"turn.{node}")
-        cluster.nodes[node] = Joiner(str(rig.folder), f"node.{node}", members, str(rig.program),
-                                     settings, node_id=node)
-        cluster[node].inside = cluster.clocks[node].prefix
-        cluster[node].launch()
+        cluster.nodes[node] = Joiner(str(bench.work), f"node.{node}", members, bench.program,
+                                     cluster[1].overrides, node_id=node)
+        bench.adopt(cluster[node], clocked=True).launch()
     cluster.wait_for(cluster.nodes)
     return cluster
 
@@ -56,19 +54,19 @@ def wait_until_idle(cluster):
     wait_until(is_idle, PATIENCE_S, "the nodes are idle")
 
 
-def small_change(rig, partitions):
-    cluster = start_nodes(rig, 3, {})
+def small_change(bench, partitions):
+    cluster = start_nodes(bench, 3, {})
     fill(cluster, partitions, min(1000, partitions))
     wait_until_idle(cluster)
     node = cluster.wait_for_controller()
-    n_topics, scrapes_ms = 20 if rig.small else 300, []
+    n_topics, scrapes_ms = 20 if bench.o.quick else 300, []
     with cluster.connect(node) as connection:
         for i in range(9):
             create(connection, [f"before-scrape-{i}"], 1)
             time.sleep(0.02)
-            cluster.clocks[node].take_ms()
+            bench.longest_turn_ms(cluster[node])
             cluster[node].get("/metrics")
-            scrapes_ms.append(cluster.clocks[node].take_ms())
+            scrapes_ms.append(bench.longest_turn_ms(cluster[node]))
         before_s = brokers.loop_cpu_s(cluster[node].pid())
         for i in range(n_topics):
             create(connection, [f"one.more.{i}"], 1)
@@ -80,12 +78,12 @@ def largest_share(heirs):
     return 100 * max(collections.Counter(heirs).values()) / len(heirs)
 
 
-def successors(rig, n):
+def successors(bench, n):
     def partitions():
         return {(topic, index): p for topic, of in cluster.metadata(1)["topics"].items()
                 for index, p in of.items()}
 
-    cluster = start_nodes(rig, n, SMALL_JOURNAL)
+    cluster = start_nodes(bench, n, SMALL_JOURNAL)
     fill(cluster, 200 * n, 20)
     wait_until(lambda: len(partitions()) == 200 * n, PATIENCE_S, "node 1 knows all topics")
     before = partitions()
@@ -122,7 +120,7 @@ def wait_until_fenced(cluster, voters):
     wait_until(is_fenced, PATIENCE_S, "a broker is fenced")
 
 
-def million(rig, partitions):
+def million(bench, partitions):
     def of_controller(name):
         return cluster[controller].metrics().get(name)
 
@@ -131,7 +129,7 @@ def million(rig, partitions):
         name = "kafka_controller_kafkacontroller_preferredreplicaimbalancecount"
         return 0 in (cluster[node].metrics().get(name) for node in (controller, *voters))
 
-    cluster = start_nodes(rig, 4 if rig.small else 10, {"chronik.partitions.max": partitions})
+    cluster = start_nodes(bench, 4 if bench.o.quick else 10, {"chronik.partitions.max": partitions})
     began = time.monotonic()
     topics = fill(cluster, partitions, min(1000, partitions // 100))
     wait_until_idle(cluster)
@@ -142,45 +140,47 @@ def million(rig, partitions):
     controller, voters = cluster.wait_for_controller(), cluster.voters()
     victim = next(node for node in voters if node != controller)
     term = of_controller("chronikd_raft_term")
-    cluster.longest_turn_ms()
+    bench.longest_turn_ms()
     began = time.monotonic()
     cluster[victim].kill()
     wait_until_fenced(cluster, voters)
     found["fenced_s"] = time.monotonic() - began
     write_to(cluster, topics[::100])
-    found["death_ms"] = cluster.longest_turn_ms()
+    found["death_ms"] = bench.longest_turn_ms()
 
     began = time.monotonic()
     cluster[victim].launch()
     cluster.wait_for([victim], PATIENCE_S)
     found["ready_s"] = time.monotonic() - began
     wait_until(leaders_are_back, PATIENCE_S, "it leads its partitions again")
-    found["own_ms"] = cluster.clocks[victim].take_ms()
-    found["return_ms"] = cluster.longest_turn_ms()
+    found["own_ms"] = bench.longest_turn_ms(cluster[victim])
+    found["return_ms"] = bench.longest_turn_ms()
     found["elections"] = of_controller("chronikd_raft_term") - term
     for key, kind in ("memory_mb", "RssAnon"), ("peak_mb", "VmHWM"):
         found[key] = max(brokers.memory_mb(node.pid(), kind) for node in cluster.nodes.values())
     return found
 
 
-ROWS = [
-    Row("change", "a small change of large metadata, on the controller", small_change,
-        unit="partitions", sizes=(10000, 100000), small_sizes=(100, 1000),
-        figures=[("topic_ms", "a new topic, CPU ms", at_most(1.5, of=SMALLER)),
-                 ("scrape_ms", "the next scrape, longest turn, ms", at_most(1.5, of=SMALLER))]),
-    Row("successors", "the largest share of a dead broker's leaderships", successors,
-        unit="brokers", sizes=(5, 50), small_sizes=(3, 4),
-        figures=[("killed", "of one that is killed, %", at_most(10)),
-                 ("worst", "of any, by the order of replicas, %", at_most(10))]),
-    Row("million", "ten nodes, 1 % of the partitions written to: a voter dies and returns", million,
-        unit="partitions", sizes=(100000, 1000000), small_sizes=(100, 1000),
-        figures=[("create_s", "created in, s"),
-                 ("fenced_s", "fenced after, s"),
-                 ("ready_s", "ready after, s"),
-                 ("death_ms", "death: longest turn, ms", at_most(50)),
-                 ("return_ms", "return: longest turn of the others, ms", at_most(50)),
-                 ("own_ms", "return: its own longest turn, ms", at_most(50)),
-                 ("elections", "elections", at_most(0)),
-                 ("memory_mb", "memory of a node, MB", at_most(1024)),
-                 ("peak_mb", "its peak, MB")]),
-]
+WORKLOADS = {
+    "change": sized(
+        "a small change of large metadata, on the controller", small_change, "partitions",
+        (10000, 100000), (100, 1000),
+        [("topic_ms", "CPU time for a new topic", "ms", at_most(1.5, of="smaller")),
+         ("scrape_ms", "longest turn of the next scrape", "ms", at_most(1.5, of="smaller"))]),
+    "successors": sized(
+        "the largest share of a dead broker's leaderships", successors, "brokers", (5, 50), (3, 4),
+        [("killed", "of a broker that is killed", "%", at_most(10)),
+         ("worst", "of any broker, by the order of the replicas", "%", at_most(10))]),
+    "million": sized(
+        "a voter among ten nodes dies and returns; 1 % of the partitions have records", million,
+        "partitions", (100000, 1000000), (100, 1000),
+        [("create_s", "time to create the partitions", "s"),
+         ("fenced_s", "time until the node is fenced", "s"),
+         ("ready_s", "time until the node is ready", "s"),
+         ("death_ms", "longest turn at its death", "ms", at_most(50)),
+         ("return_ms", "longest turn of the other nodes at its return", "ms", at_most(50)),
+         ("own_ms", "longest turn of the returning node", "ms", at_most(50)),
+         ("elections", "changes of the controller", "elections", at_most(0)),
+         ("memory_mb", "memory per node", "MB", at_most(1024)),
+         ("peak_mb", "peak memory per node", "MB")]),
+}

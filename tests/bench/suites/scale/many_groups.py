@@ -4,7 +4,8 @@ import struct
 import groups
 import wire
 from broker import wait_until
-from scale_rig import Row, at_most
+from comparison.declarations import at_most
+from suites.scale.sizes import sized
 
 OFFSETS = "__consumer_offsets"
 OFFSET_COMMIT, LIST_GROUPS, DELETE_TOPICS = 8, 16, 20
@@ -48,42 +49,41 @@ def commit_offsets(connections, n):
         wait_until(lambda: commit_all(range(first, n)[:len(connections)]), 30, "commits succeed")
 
 
-def many_groups(rig, n):
-    cluster = rig.cluster(3, {"offsets.topic.replication.factor": 2})
-    cluster.start()
+def many_groups(bench, n):
+    cluster = bench.cluster({"offsets.topic.replication.factor": 2}, clocked=True)
     cluster.make_topic("t", 1, 2)
-    connection = rig.enter_context(cluster.connect(1))
+    connection = bench.enter_context(cluster.connect(1))
     wait_until(lambda: groups.find_coordinator(connection, "g")[0] == 0, 30, "a coordinator")
     cluster.wait_for_isr(OFFSETS, 2)
     move_coordinators(cluster, connection, [1, 2])
     wait_for_groups(cluster, 1, 0)
-    connections = [rig.enter_context(cluster.connect(1)) for _ in range(CONNECTIONS)]
-    cluster.longest_turn_ms()
+    connections = [bench.enter_context(cluster.connect(1)) for _ in range(CONNECTIONS)]
+    bench.longest_turn_ms()
 
     commit_offsets(connections, n)
-    turns = {"commit": cluster.longest_turn_ms()}
+    turns = {"commit": bench.longest_turn_ms()}
     wait_for_groups(cluster, 1, n)
-    turns["list"] = cluster.longest_turn_ms()
+    turns["list"] = bench.longest_turn_ms()
     wait_until(lambda: cluster[1].get("/metrics")[1].count("\nkafka_consumergroup_members{") == n,
                30, "a scrape has all groups")
     wait_for_groups(cluster, 2, 0)  # the page is freed meanwhile
-    turns["scrape"] = cluster.longest_turn_ms()
+    turns["scrape"] = bench.longest_turn_ms()
 
     move_coordinators(cluster, connection, [2, 1])
     wait_for_groups(cluster, 2, n)
-    turns["unload"], turns["load"] = cluster.clocks[1].take_ms(), cluster.clocks[2].take_ms()
+    turns["unload"], turns["load"] = (bench.longest_turn_ms(cluster[node]) for node in (1, 2))
 
     # The pass that expires offsets also deletes those of a deleted topic, and then their groups.
     wire.request(connection, DELETE_TOPICS, 1,
                  struct.pack(">i", 1) + wire.string("t") + struct.pack(">i", 10000))
     wait_for_groups(cluster, 2, 0)
-    return {**turns, "expiry": cluster.longest_turn_ms()}
+    return {**turns, "expiry": bench.longest_turn_ms()}
 
 
-ROWS = [
-    Row("groups", "the longest turn of a coordinator with many groups", many_groups,
-        unit="groups", sizes=(10000, 100000), small_sizes=(100, 1000),
-        figures=[(key, f"{label}, ms", at_most(10)) for key, label in (
+WORKLOADS = {
+    "groups": sized(
+        "the longest turn of a coordinator with many groups", many_groups, "groups",
+        (10000, 100000), (100, 1000), [(key, title, "ms", at_most(10)) for key, title in (
             ("commit", "first commits"), ("list", "ListGroups"), ("scrape", "a scrape"),
             ("unload", "unloading"), ("load", "loading"), ("expiry", "expiry"))]),
-]
+}
