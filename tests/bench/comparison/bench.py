@@ -12,12 +12,12 @@ import time
 import traceback
 
 from broker import Chronikd, Failed, Kafka, Skipped, free_ports
-from brokers import Tools, parse
 from cluster import Cluster, KafkaCluster
 from comparison import catalog
 from comparison.declarations import KAFKAS
 from comparison.results import progress
 from disk import Disk, limited
+from instruments import Tools, parse
 
 KAFKA_JVM = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-cp"]
 KAFKA_PARTITIONS_MAX = 9999  # One request of its controller writes at most 10,000 records.

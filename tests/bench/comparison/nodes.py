@@ -7,9 +7,9 @@ import subprocess
 import tempfile
 
 from broker import Chronikd, Kafka
-from brokers import cpu_s, memory_mb, written_bytes
 from cluster import Cluster, KafkaCluster
 from comparison import limits
+from instruments import cpu_s, memory_mb, written_bytes
 
 # These settings only shorten the pauses before a deletion and before a compaction.
 SETTINGS = {"log.segment.delete.delay.ms": 100, "log.cleaner.backoff.ms": 100,

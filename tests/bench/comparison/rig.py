@@ -7,7 +7,7 @@ import random
 import subprocess
 import time
 
-import brokers
+import instruments
 import kafka_jars
 from comparison.nodes import Nodes
 
@@ -44,7 +44,7 @@ class Rig(contextlib.AbstractContextManager):
         self.programs = {"chronikd": options.broker, "old": options.old}
         self.settings = dict(line.split("=", 1) for line in options.set)
         self.work = work
-        self.tools = brokers.Tools(options.build)
+        self.tools = instruments.Tools(options.build)
         self.class_path = kafka_jars.classpath()
         self.topics = (f"bench{n:05}" for n in itertools.count())
         self.payloads = work / "payloads"
@@ -64,7 +64,7 @@ class Rig(contextlib.AbstractContextManager):
         line = self.jvm.stdout.readline()
         if not line:
             raise RuntimeError(f"the Java client failed in '{command}' on {broker.name}")
-        return brokers.parse(line)
+        return instruments.parse(line)
 
     @contextlib.contextmanager
     def started(self, name, disks):

@@ -6,9 +6,9 @@ import sys
 import time
 
 from broker import ROOT, Failed, wait_until
-from brokers import memory_mb
 from comparison.bench import finish
 from comparison.declarations import Suite, Workload
+from instruments import memory_mb
 
 sys.path.append(f"{ROOT}/tests/system/console")
 

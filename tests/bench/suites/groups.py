@@ -14,9 +14,9 @@ import time
 import groups
 import wire
 from broker import Failed
-from brokers import parse
 from comparison.bench import finish
 from comparison.declarations import Suite, Workload
+from instruments import parse
 
 TOPIC = "groups"
 

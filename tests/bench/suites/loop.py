@@ -6,9 +6,9 @@ consumer, and add up the times of the nodes. A gigabyte is counted once, as the 
 from functools import partial
 
 from broker import Failed
-from brokers import cpu_s, loop_cpu_s
 from comparison.bench import flags
 from comparison.declarations import Suite, Workload
+from instruments import cpu_s, loop_cpu_s
 
 PARTITIONS = 12
 COMMON = {"ids": 0, "partitions": PARTITIONS, "warmup_ms": 0}

@@ -13,9 +13,9 @@ import kafka_jars
 import mirrors
 import wire
 from broker import Broker, Failed, wait_until
-from brokers import cpu_s, memory_mb
 from comparison.bench import finish
 from comparison.declarations import Suite, Workload, at_least, at_most
+from instruments import cpu_s, memory_mb
 
 PARTITIONS, SIZE = 6, 1024
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

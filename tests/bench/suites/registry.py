@@ -12,8 +12,8 @@ import urllib.request
 import registry
 import wire
 from broker import Failed, free_ports
-from brokers import memory_mb
 from comparison.declarations import Suite, Workload, at_least, at_most
+from instruments import memory_mb
 
 TURN = at_most(5)
 SERIAL = itertools.count(1)  # makes schemas and subjects differ

@@ -13,8 +13,8 @@ import time
 
 import s3_programs
 from broker import ROOT, Failed, wait_until
-from brokers import cpu_s, memory_mb
 from comparison.declarations import Suite, Workload, at_least, at_most
+from instruments import cpu_s, memory_mb
 from suites.remote.bucket import DEFAULTS, FLUSH, REMOTE, SEGMENT, Bucket, Nodes
 from tiered import EARLIEST, LATEST, LOCAL, same
 

@@ -8,8 +8,8 @@ from functools import partial
 
 import wire
 from broker import Broker, free_ports
-from brokers import cpu_s, loop_cpu_s, memory_mb, written_bytes
 from comparison.declarations import Workload, at_least, at_most
+from instruments import cpu_s, loop_cpu_s, memory_mb, written_bytes
 
 DISK_MIB = 16 << 10  # of --limit
 NOISE_PERCENT = 5

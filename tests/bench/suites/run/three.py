@@ -5,8 +5,8 @@ import time
 from functools import partial
 
 import wire
-from brokers import cpu_s
 from comparison.declarations import Workload, at_least, at_most
+from instruments import cpu_s
 from suites import failover
 from suites.run.one import CPU, TRANSACTIONS, choose_disk
 

@@ -4,10 +4,10 @@ import concurrent.futures
 import statistics
 import time
 
-import brokers
 import wire
 from broker import Failed, wait_until
 from comparison.declarations import at_most
+from instruments import loop_cpu_s, memory_mb
 from joiner import Joiner
 from suites.scale.sizes import sized
 
@@ -45,7 +45,7 @@ def fill(cluster, total, each):
 
 def wait_until_idle(cluster):
     def loops_s():
-        return sum(brokers.loop_cpu_s(cluster[node].pid()) for node in cluster.running())
+        return sum(loop_cpu_s(cluster[node].pid()) for node in cluster.running())
 
     def is_idle():
         before = loops_s()
@@ -67,10 +67,10 @@ def small_change(bench, partitions):
             bench.longest_turn_ms(cluster[node])
             cluster[node].get("/metrics")
             scrapes_ms.append(bench.longest_turn_ms(cluster[node]))
-        before_s = brokers.loop_cpu_s(cluster[node].pid())
+        before_s = loop_cpu_s(cluster[node].pid())
         for i in range(n_topics):
             create(connection, [f"one.more.{i}"], 1)
-        topic_ms = (brokers.loop_cpu_s(cluster[node].pid()) - before_s) * 1000 / n_topics
+        topic_ms = (loop_cpu_s(cluster[node].pid()) - before_s) * 1000 / n_topics
     return {"topic_ms": topic_ms, "scrape_ms": statistics.median(scrapes_ms)}
 
 
@@ -157,7 +157,7 @@ def million(bench, partitions):
     found["return_ms"] = bench.longest_turn_ms()
     found["elections"] = of_controller("chronikd_raft_term") - term
     for key, kind in ("memory_mb", "RssAnon"), ("peak_mb", "VmHWM"):
-        found[key] = max(brokers.memory_mb(node.pid(), kind) for node in cluster.nodes.values())
+        found[key] = max(memory_mb(node.pid(), kind) for node in cluster.nodes.values())
     return found
 
 

@@ -1,10 +1,10 @@
 """Replication among three nodes: with very many partitions, and far apart."""
 import time
 
-import brokers
 import wire
 from broker import Failed, free_ports, wait_until
 from comparison.declarations import at_least, at_most
+from instruments import memory_mb
 from suites.scale.relay import Relay
 from suites.scale.sizes import sized
 
@@ -43,7 +43,7 @@ def death_and_return(bench, partitions):
     victim = cluster.wait_for_controller() % 3 + 1
     others = set(cluster.nodes) - {victim}
     led, first_term = cluster[victim].metrics()[REPLICAS + "leadercount"], term(cluster)
-    line = {"kb": brokers.memory_mb(cluster[victim].pid()) * 1024 / partitions}
+    line = {"kb": memory_mb(cluster[victim].pid()) * 1024 / partitions}
     bench.longest_turn_ms()
 
     cluster[victim].kill()

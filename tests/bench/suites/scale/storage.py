@@ -4,8 +4,8 @@ import pathlib
 
 import wire
 from broker import wait_until
-from brokers import cpu_s, memory_mb, written_bytes
 from comparison.declarations import at_least, at_most
+from instruments import cpu_s, memory_mb, written_bytes
 from suites.scale.sizes import sized
 
 WARMUP_MS = 8000  # directories and the chunks of the journal are created meanwhile
