@@ -1,4 +1,4 @@
-# Load and ceilings; tests/bench/run drives them. A short test keeps them working.
+# Load and ceilings; tests/bench/compare drives them. A short test keeps them working.
 add_library(bench_client STATIC client.c histogram.c)
 target_link_libraries(bench_client PUBLIC chronik_wire PkgConfig::SSL)
 
@@ -29,18 +29,16 @@ add_library(heap_gauge MODULE heap_gauge.c)
 
 chronik_test(bench/histogram_test USES bench_client)
 chronik_run(bench/smoke ${CMAKE_CURRENT_SOURCE_DIR}/smoke ${CMAKE_CURRENT_BINARY_DIR})
-chronik_run(bench/scale ${CMAKE_CURRENT_SOURCE_DIR}/scale reading --small
-            --build ${PROJECT_BINARY_DIR})
-chronik_run(bench/compaction
-            ${CMAKE_CURRENT_SOURCE_DIR}/compaction.py --megabytes 70 --repeats 1 --ms 1000
-            --binary $<TARGET_FILE:chronikd> --load $<TARGET_FILE:crash_load>
-            --loadgen $<TARGET_FILE:loadgen>)
+set(build --build ${PROJECT_BINARY_DIR})
+chronik_run(bench/report_test ${CMAKE_CURRENT_SOURCE_DIR}/report_test ${build})
+chronik_run(bench/scale ${CMAKE_CURRENT_SOURCE_DIR}/scale reading --small ${build})
+chronik_run(bench/compaction ${CMAKE_CURRENT_SOURCE_DIR}/compaction.py --megabytes 70 --runs 1
+            --ms 1000 ${build})
 foreach(what share survive aged)
-  chronik_run(bench/groups_${what} ${CMAKE_CURRENT_SOURCE_DIR}/groups.py ${what} --quick
-              --binary $<TARGET_FILE:chronikd> --program $<TARGET_FILE:groups>)
+  chronik_run(bench/groups_${what} ${CMAKE_CURRENT_SOURCE_DIR}/groups.py ${what} --quick ${build})
 endforeach()
 chronik_run(bench/groups_consumer ${CMAKE_CURRENT_SOURCE_DIR}/groups.py survive --consumer --quick
-            --binary $<TARGET_FILE:chronikd> --program $<TARGET_FILE:groups>)
+            ${build})
 
 # The storage layer by itself.
 add_executable(storebench storebench.c)

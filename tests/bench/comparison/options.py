@@ -33,7 +33,7 @@ def common_parser(**options):
                    help="default: %(default)s")
     p.add_argument("--dir", "--work", type=path, help="the disk (not tmpfs); default: --build")
     p.add_argument("--raw", type=argparse.FileType("w"), metavar="FILE",
-                   help="receives the commands and the output of the load generators")
+                   help="receives the commands and the output of a suite's load generators")
     p.add_argument("--results", type=path, metavar="FILE",
                    help="receives a line of JSON after each turn; turns in the file are skipped")
     p.add_argument("--report", action="store_true", help="only print the saved results")
