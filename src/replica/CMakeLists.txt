@@ -28,6 +28,7 @@ chronik_layer(replica
     follow/feed_throttle.c
     follow/feed_window.c
     follow/fetcher.c
+    follow/fetcher_hold.c
     follow/fetcher_receive.c
     follow/fetcher_truncate.c
     follow/refetch.c

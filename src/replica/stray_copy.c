@@ -101,6 +101,7 @@ static void stray_copy_read_log(struct stray_copy *copy, struct partition *p, in
 static enum kafka_error stray_copy_append(struct stray_copy *copy, struct partition *p, size_t len)
 {
     struct log_append append = { .batches = buf_bytes(&copy->piece.batches),
+                                 .is_paced = true,
                                  .history_end = INT64_MAX,
                                  .log_append_ms = -1 };
     int error = log_append(p->log, &append);

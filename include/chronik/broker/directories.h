@@ -16,9 +16,10 @@ struct broker_directory {
     struct broker *broker;
     struct store *store;
     bool is_open;
-    bool is_late;         /* the start does not wait for it */
-    bool is_done;         /* closed, or could not be opened: the store may be freed */
-    struct timer timeout; /* log.dir.failure.timeout.ms */
+    bool is_late;             /* the start does not wait for it */
+    bool is_done;             /* closed, or could not be opened: the store may be freed */
+    bool followers_are_first; /* they were resumed first when the store last had room again */
+    struct timer timeout;     /* log.dir.failure.timeout.ms */
 };
 
 struct broker_directories {

@@ -5,6 +5,7 @@
  * the leader's second stream, which yields to clients, and comes back when it has caught up.
  *
  *   records arrive ─> they are appended, not yet durable; the next ones may be in flight already
+ *   or the store has no room ─> they are held, and the leader sends only what fits beside them
  *   the journal write completes ─> end and durable end are reported at once, on the same stream
  *
  * A partition sends a fetch when it starts, and again after an error, a truncation or a new
@@ -49,7 +50,7 @@ struct following {
     struct timer retry;            /* fetches again */
     bool no_room;                  /* waits for room in the store */
     bool is_probing;               /* the disk was full, so the fetch asks for a single batch */
-    struct buf refused;            /* records of the catch-up stream that found no room */
+    struct list held;              /* responses that wait for room (fetcher_hold.c) */
     int64_t leader_high_watermark;
     int64_t leader_start; /* the log start offset that a leader has sent last */
     int64_t reported_durable, reported_start;

@@ -86,9 +86,9 @@ struct replicas {
     struct topic_traffic gone;              /* of topics that were deleted */
     uint64_t replicated_in, replicated_out; /* bytes from leaders, and to followers */
     struct response_memory responses;
-    uint64_t memory_bytes;  /* chronik.memory.bytes, for budget_bytes() */
-    uint64_t feed_bytes;    /* the limit of each feed's queue, and of its reads from disk */
-    uint64_t refused_bytes; /* fetched records that wait for room in their logs */
+    uint64_t memory_bytes; /* chronik.memory.bytes, for budget_bytes() */
+    uint64_t feed_bytes;   /* the limit of each feed's queue, and of its reads from disk */
+    uint64_t held_bytes;   /* fetched records that wait for room in their logs */
     unsigned n_feeds;
     struct replica_stats stats;
     struct catch_up catch_up;

@@ -109,6 +109,7 @@ struct log_append {
     enum append_mode mode; /* in */
     int32_t leader_epoch;  /* in: stamped into a leader's batches */
     bool urgent;           /* in: a small internal append that may use the reserved room */
+    bool is_paced;         /* in: a local copy that retries on a timer, and so never yields */
     bool is_foreign;       /* in: the producers write to another cluster */
     int64_t history_end;   /* in: batches below this offset are no recent activity of producers */
     int64_t log_append_ms; /* in: >= 0: APPEND_ASSIGN stamps this time (LogAppendTime) */

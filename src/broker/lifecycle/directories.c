@@ -339,11 +339,20 @@ static struct broker *broker_of(void *arg)
 
 static void directory_has_room(void *arg)
 {
-    struct broker *broker = broker_of(arg);
+    struct broker_directory *directory = arg;
+    struct broker *broker = directory->broker;
     full_disk_changed(&broker->replicas);
     broker_retention_consider(broker);
-    produce_resume_waiting(&broker->api);
-    fetchers_resume(&broker->replicas);
+
+    /* Either producers or followers could take all the room, so they take turns at being first. */
+    directory->followers_are_first = !directory->followers_are_first;
+    if (directory->followers_are_first) {
+        fetchers_resume(&broker->replicas);
+        produce_resume_waiting(&broker->api);
+    } else {
+        produce_resume_waiting(&broker->api);
+        fetchers_resume(&broker->replicas);
+    }
 }
 
 static void directory_log_damaged(void *arg, const struct log *log)

@@ -206,6 +206,7 @@ static int move_append(struct log_move *move, const struct chain *batches)
     chain_copy(batches, buf_reserve(&bytes, batches->len));
     bytes.len = batches->len;
     struct log_append append = { .batches = buf_bytes(&bytes),
+                                 .is_paced = true,
                                  .history_end = INT64_MAX,
                                  .log_append_ms = -1 };
     int error = log_append(move->copy, &append);

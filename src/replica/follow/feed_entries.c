@@ -120,12 +120,19 @@ void feed_note_written(struct feed_entry *entry, int64_t end)
     }
 }
 
-bool feed_may_send(const struct feed_entry *entry)
+/* When the follower's room is used up, each partition keeps a small share, so that small records do
+ * not wait for other partitions' large records. A distant follower's window overrides the room. */
+uint32_t feed_allowance(const struct feed_entry *entry)
 {
     const struct feed *feed = entry->feed;
     uint64_t window = feed_window_bytes(&feed->window, loop_now_ns(feed->replicas->loop));
-    return entry->n_chunks < CHUNKS + window / WINDOW_PER_CHUNK &&
-           (entry->in_flight < 2 * (uint64_t)entry->max_bytes || feed->in_flight < window);
+    uint64_t room = max_u64(max_u64(feed->room, window), feed->in_flight) - feed->in_flight;
+    uint64_t own_max = min_u64(2 * (uint64_t)entry->max_bytes, room > 0 ? UINT64_MAX : FEED_SHARE);
+    if (entry->n_chunks >= CHUNKS + window / WINDOW_PER_CHUNK ||
+        (entry->in_flight >= own_max && feed->in_flight >= window)) {
+        return 0;
+    }
+    return (uint32_t)min_u64(entry->max_bytes, max_u64(room, FEED_SHARE));
 }
 
 void feed_forget_chunks(struct feed_entry *entry)

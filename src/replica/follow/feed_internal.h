@@ -13,6 +13,7 @@
 enum {
     CHUNKS = 16,                  /* in flight, per partition */
     WINDOW_PER_CHUNK = 128 << 10, /* bytes of the window that allow one more */
+    FEED_SHARE = 32 << 10,        /* bytes that a partition may always have in flight */
     FEED_UNSENT_MAX = 8 << 20,    /* the most unsent bytes, if there is enough memory */
     FEED_FRAME_BYTES = 4 << 20,   /* approximate limit of a frame; a follower may ask for less */
     FEED_ANNOUNCE_MS = 20, /* a moved high watermark without records is sent this much later */
@@ -77,6 +78,7 @@ struct feed {
     int64_t broker_epoch; /* as reported by the follower */
     int32_t n_fetches;    /* the number of the newest fetch */
     uint64_t frame_bytes; /* the follower's limit for one frame */
+    uint64_t room;        /* bytes that the follower can hold while its store has no room */
     uint64_t announce_ns;
     const struct feed_transport *transport;
     void *link;         /* NULL: closed */
@@ -127,8 +129,8 @@ void feed_forget_read(struct feed_entry *entry);
 void feed_note_sent(struct feed_entry *entry, int64_t next, uint64_t bytes);
 void feed_note_written(struct feed_entry *entry, int64_t end);
 
-/* Returns true if another chunk may be in flight. */
-bool feed_may_send(const struct feed_entry *entry);
+/* Returns the size limit of the entry's next chunk, or 0 if too much is in flight. */
+uint32_t feed_allowance(const struct feed_entry *entry);
 
 void feed_forget_chunks(struct feed_entry *entry);
 

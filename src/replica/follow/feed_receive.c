@@ -50,8 +50,8 @@ static int receive_fetch(struct feed *feed, struct bytes body)
     }
     feed->broker_epoch = in.replica_state.replica_epoch;
     feed->n_fetches = in.session_epoch;
-    feed->frame_bytes = min_u64(min_u64(FEED_FRAME_BYTES, feed->replicas->feed_bytes),
-                                (uint64_t)max_i64(in.max_bytes, 1));
+    feed->room = (uint64_t)max_i64(in.max_bytes, 1);
+    feed->frame_bytes = min_u64(min_u64(FEED_FRAME_BYTES, feed->replicas->feed_bytes), feed->room);
     feed->announce_ns = min_u64(FEED_ANNOUNCE_MS, (uint64_t)max_i64(in.max_wait_ms, 0)) * NS_PER_MS;
     for (int32_t t = 0; t < in.n_forgotten_topics; t++) {
         const struct fetch_request_forgotten_topic *topic = &in.forgotten_topics[t];

@@ -227,14 +227,14 @@ static void feed_idle(struct feed_entry *entry, const struct partition *p)
 
 static void feed_send_next(struct feed_writer *w, struct partition *p, struct feed_entry *entry)
 {
-    bool has_chunk = entry->offset < log_end(p->log) && feed_may_send(entry);
-    if (has_chunk && is_held(entry, p)) {
+    uint32_t allowance = entry->offset < log_end(p->log) ? feed_allowance(entry) : 0;
+    if (allowance > 0 && is_held(entry, p)) {
         feed_throttle_yield(entry);
         return;
     }
-    uint32_t max_bytes = has_chunk ? feed_throttle_admit(entry, p) : 0;
+    uint32_t max_bytes = allowance > 0 ? feed_throttle_admit(entry, p) : 0;
     if (max_bytes > 0) {
-        feed_start_read(w, p, entry, max_bytes);
+        feed_start_read(w, p, entry, (uint32_t)min_u64(max_bytes, allowance));
     } else {
         feed_throttle_yield(entry);
         feed_idle(entry, p);

@@ -6,6 +6,7 @@
  * current metadata. fetcher_receive.c handles the responses. */
 #include "fetcher_internal.h"
 
+#include <chronik/base/budget.h>
 #include <chronik/meta/meta.h>
 #include <chronik/replica/progress.h>
 #include <chronik/wire/codec.h>
@@ -15,9 +16,23 @@
  * add a round trip to each chunk. */
 enum { THROTTLE_SLACK_MS = 250 };
 
+static void fetcher_report(struct partition *p);
+
+static void fetcher_retry(struct partition *p)
+{
+    if (list_empty(&p->following.held)) {
+        fetcher_request(p);
+    } else {
+        fetcher_take_held(p);
+    }
+}
+
+/* A partition that waits for room reports nevertheless, or its leader would suspect the link. */
 static void following_retry(struct timer *timer)
 {
-    fetcher_retry(container_of(timer, struct partition, following.retry));
+    struct partition *p = container_of(timer, struct partition, following.retry);
+    fetcher_retry(p);
+    fetcher_report(p);
 }
 
 void following_init(struct following *following, struct loop *loop)
@@ -27,6 +42,7 @@ void following_init(struct following *following, struct loop *loop)
     list_init(&following->link);
     list_init(&following->to_request);
     list_init(&following->progress);
+    list_init(&following->held);
     timer_init(&following->retry, loop, following_retry);
 }
 
@@ -57,9 +73,20 @@ void fetcher_request_later(struct partition *p, unsigned ms)
 {
     struct fetcher *fetcher = p->following.fetcher;
     p->following.streaming = false;
+    fetcher_drop_held(p);
     timer_set_in(&p->following.retry, ms * NS_PER_MS);
     if (p->following.no_room) {
         following_move(&p->following, &fetcher->without_room);
+    }
+}
+
+void fetcher_await_room(struct partition *p)
+{
+    check(p->following.streaming && !list_empty(&p->following.held));
+    p->following.no_room = true;
+    following_move(&p->following, &p->following.fetcher->without_room);
+    if (!timer_is_set(&p->following.retry)) {
+        timer_set_in(&p->following.retry, REPAIR_MS * NS_PER_MS);
     }
 }
 
@@ -69,7 +96,7 @@ void fetcher_request(struct partition *p)
     p->following.streaming = false;
     timer_cancel(&p->following.retry);
     p->following.no_room = false;
-    fetcher_drop_refused(p);
+    fetcher_drop_held(p);
     list_remove(&p->following.progress);
     if (fetcher == NULL || p->following.truncation != NULL || p->following.discard.op != NULL) {
         return;
@@ -165,7 +192,8 @@ static void fetcher_send_fetch(struct fetcher *fetcher, size_t max)
     request.replica_state.replica_epoch = broker_epoch(r);
     request.session_epoch = (int32_t)fetcher->n_fetches;
     request.max_wait_ms = r->fetch_wait_max_ms;
-    request.max_bytes = r->fetch_response_max_bytes;
+    request.max_bytes = (int32_t)min_u64((uint64_t)r->fetch_response_max_bytes,
+                                         budget_bytes(r->memory_bytes, BUDGET_FETCHERS) / 2);
     request.topics = topics;
     request.n_topics = (int32_t)n;
     request.forgotten_topics = forgotten;
@@ -343,7 +371,7 @@ static void fetcher_leave(struct partition *p)
     p->following.fetcher = NULL;
     p->following.streaming = false;
     log_read_backup_cancel(&p->following.backup);
-    fetcher_drop_refused(p);
+    fetcher_drop_held(p);
     if (fetcher->open) {
         fetcher->forgotten = mem_grow(fetcher->forgotten, &fetcher->cap_forgotten,
                                       fetcher->n_forgotten + 1, sizeof *fetcher->forgotten);
@@ -371,36 +399,62 @@ void fetcher_unfollow(struct partition *p)
     }
 }
 
+static void fetcher_report(struct partition *p)
+{
+    if (p->following.streaming && list_empty(&p->following.progress)) {
+        list_push_back(&p->following.fetcher->progress, &p->following.progress);
+        fetcher_defer(p->following.fetcher);
+    }
+}
+
 void fetcher_durable_moved(struct partition *p)
 {
-    struct fetcher *fetcher = p->following.fetcher;
     bool moved = log_durable_end(p->log) != p->following.reported_durable ||
                  durable_start(p) != p->following.reported_start ||
                  remote_recalled_version(p->remote) != p->following.reported_recalled ||
                  remote_has_suspect(p->remote);
-    if (p->following.streaming && moved && list_empty(&p->following.progress)) {
-        list_push_back(&fetcher->progress, &p->following.progress);
-        fetcher_defer(fetcher);
+    if (moved) {
+        fetcher_report(p);
     }
 }
 
-/* Skips the partitions whose disk is still full: those retry on their own timers. */
+/* Skips the partitions whose disk is still full: those retry on their own timers. A partition that
+ * got some room and needs more goes behind those that got none. Returns true if any got room. */
+static bool fetcher_resume_waiting(struct fetcher *fetcher)
+{
+    uint64_t before = fetcher->replicas->replicated_in;
+    struct list waiting, served;
+    list_init(&waiting);
+    list_init(&served);
+    list_splice_back(&waiting, &fetcher->without_room);
+    while (!list_empty(&waiting)) {
+        struct partition *p = container_of(list_first(&waiting), struct partition, following.link);
+        struct following *f = &p->following;
+        bool is_full = f->no_room && store_writable(log_store(p->log)) == -ENOSPC;
+        int64_t end = f->no_room ? log_end(p->log) : 0;
+        following_move(f, is_full ? &fetcher->without_room : &fetcher->partitions);
+        if (f->no_room && !is_full) {
+            fetcher_retry(p);
+        }
+        if (f->no_room && f->fetcher == fetcher && log_end(p->log) > end) {
+            following_move(f, &served);
+        }
+    }
+    list_splice_back(&fetcher->without_room, &served);
+    return fetcher->replicas->replicated_in > before;
+}
+
+/* The first stream that gets room goes to the back, so that the leaders take turns. */
 void fetchers_resume(struct replicas *r)
 {
+    struct list *first_served = NULL;
     list_each (it, &r->fetchers) {
-        struct fetcher *fetcher = container_of(it, struct fetcher, link);
-        struct list waiting;
-        list_init(&waiting);
-        list_splice_back(&waiting, &fetcher->without_room);
-        while (!list_empty(&waiting)) {
-            struct partition *p =
-                container_of(list_first(&waiting), struct partition, following.link);
-            following_move(&p->following,
-                           p->following.no_room ? &fetcher->without_room : &fetcher->partitions);
-            if (p->following.no_room && store_writable(log_store(p->log)) != -ENOSPC) {
-                fetcher_retry(p);
-            }
-        }
+        bool is_served = fetcher_resume_waiting(container_of(it, struct fetcher, link));
+        first_served = first_served == NULL && is_served ? it : first_served;
+    }
+    if (first_served != NULL) {
+        list_remove(first_served);
+        list_push_back(&r->fetchers, first_served);
     }
 }
 
@@ -496,7 +550,7 @@ int fetcher_receive(struct replicas *r, int32_t leader, enum fetcher_kind kind, 
             /* `session_id` is the number of the newest fetch that the leader had received. */
             if (p != NULL && p->following.fetcher == fetcher && p->following.streaming &&
                 fetcher_full_number(fetcher, in.session_id) >= p->following.requested_in) {
-                fetcher_take_response(p, from);
+                fetcher_take_or_hold(p, from);
             }
         }
     }
@@ -513,6 +567,9 @@ void fetcher_opened(struct replicas *r, int32_t leader, enum fetcher_kind kind)
     fetcher->open = true;
     fetcher->reports_throttle = r->throttles.received.rate != 0;
     fetcher->n_forgotten = 0;
+    list_each (it, &fetcher->without_room) {
+        fetcher_drop_held(container_of(it, struct partition, following.link));
+    }
     list_splice_back(&fetcher->stale, &fetcher->without_room);
     list_splice_back(&fetcher->stale, &fetcher->partitions);
     fetcher_defer(fetcher);

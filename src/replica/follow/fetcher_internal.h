@@ -57,8 +57,8 @@ void fetcher_request_later(struct partition *p, unsigned ms);
 /* Returns the size limit of a fetch: no more than can be appended in one piece. */
 uint64_t fetcher_max_bytes(const struct partition *p);
 
-/* Frees the fetched records that wait for room in the log. */
-void fetcher_drop_refused(struct partition *p);
+/* Has fetcher_take_held() called when the store has room. The stream goes on meanwhile. */
+void fetcher_await_room(struct partition *p);
 
 /* Call after an append. Moves a partition that is far behind to the catch-up stream, and back when
  * it has caught up. */
@@ -66,10 +66,21 @@ void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records);
 
 /* ---- responses (fetcher_receive.c) ------------------------------------------------------------*/
 
-void fetcher_take_response(struct partition *p, const struct fetch_response_partition *from);
+/* Returns false if the store has no room for the records at present, and nothing has been done.
+ * `is_retry`: the same response has been refused before, so its records are known to be valid. */
+bool fetcher_take_response(struct partition *p, const struct fetch_response_partition *from,
+                           bool is_retry);
 
-/* Appends the records that found no room, or requests them again. */
-void fetcher_retry(struct partition *p);
+/* ---- waiting for room (fetcher_hold.c) --------------------------------------------------------*/
+
+/* Takes the response, or holds a copy until it and all earlier responses can be taken. */
+void fetcher_take_or_hold(struct partition *p, const struct fetch_response_partition *from);
+
+/* Takes the held responses for which there is room. */
+void fetcher_take_held(struct partition *p);
+
+/* Frees the held responses. The partition has to fetch again. */
+void fetcher_drop_held(struct partition *p);
 
 /* ---- truncation (fetcher_truncate.c) ----------------------------------------------------------*/
 

@@ -6,10 +6,9 @@
  *   - The leader has the records in the bucket only: the log skips them (chronik/replica/remote.h).
  *   - The leader has purged tombstones that this replica never got: the log is fetched again.
  *   - The leader cannot read its log: the records are restored from this node's backup files.
- *   - The store has no room: the records are dropped and requested again later. On the catch-up
- *     stream the chunk is kept instead: it was charged already, and the next might find no room
- *     either. A full disk keeps no chunk, and asks for single batches. The leader's log start still
- *     applies, because retention may be what frees space. */
+ *   - The store has no room at present: the response is held (fetcher_hold.c).
+ *   - The disk is full: the records are dropped, and single batches are requested later. The
+ *     leader's log start still applies, because retention may be what frees space. */
 #include "fetcher_internal.h"
 
 #include <chronik/meta/meta.h>
@@ -89,31 +88,31 @@ static void fetcher_resign(struct partition *p)
     }
 }
 
-static bool append_fetched(struct partition *p, struct bytes records, int64_t high_watermark)
+/* Returns 0, or the error of log_append(). */
+static int append_fetched(struct partition *p, struct bytes records, int64_t high_watermark)
 {
     check(p->role == PARTITION_FOLLOWER); /* rule 10 */
     struct log_append append = { .batches = records,
                                  .is_foreign = p->was_mirrored && mirrored_is_read_only(p),
+                                 .is_paced = !p->following.streaming, /* from backup files */
                                  .history_end = high_watermark,
                                  .log_append_ms = -1 };
     int error = log_append(p->log, &append);
     if (error == 0) {
         p->replicas->replicated_in += records.len;
         partition_appended(p);
-        return true;
     }
-    p->following.no_room = error == -EAGAIN || error == -ENOSPC;
-    if (error == -EAGAIN && p->following.fetcher->kind == FETCHER_CATCH_UP &&
-        p->replicas->refused_bytes < budget_bytes(p->replicas->memory_bytes, BUDGET_FETCHERS)) {
-        p->replicas->refused_bytes += records.len;
-        buf_put(&p->following.refused, records.data, records.len);
-    }
-    fetcher_request_later(p, error == -ENOSPC ? FULL_MS : REPAIR_MS);
-    return false;
+    return error;
 }
 
-/* Returns false if the records were not appended; they are requested again. */
-static bool handle_records(struct partition *p, const struct fetch_response_partition *from)
+static void fetcher_append_failed(struct partition *p, int error)
+{
+    p->following.no_room = error == -EAGAIN || error == -ENOSPC;
+    fetcher_request_later(p, error == -ENOSPC ? FULL_MS : REPAIR_MS);
+}
+
+/* Returns false if the records do not continue the log; they are requested again. */
+static bool fetcher_check_records(struct partition *p, const struct fetch_response_partition *from)
 {
     struct bytes records = from->records.view;
     bool fit = batches_continue_log(p, records);
@@ -135,29 +134,30 @@ static bool handle_records(struct partition *p, const struct fetch_response_part
     if (p->topic->config.log.compact && log_end(p->log) < from->high_watermark) {
         log_note_compaction(p->log, records, from->high_watermark);
     }
-    return append_fetched(p, records, from->high_watermark);
+    return true;
 }
 
-void fetcher_drop_refused(struct partition *p)
+/* Returns false if the records have to wait for room. */
+static bool fetcher_take_records(struct partition *p, const struct fetch_response_partition *from)
 {
-    check(p->following.refused.len <= p->replicas->refused_bytes);
-    p->replicas->refused_bytes -= p->following.refused.len;
-    buf_release(&p->following.refused);
-}
-
-void fetcher_retry(struct partition *p)
-{
-    struct buf refused = p->following.refused;
     int64_t end = log_end(p->log);
-    p->replicas->refused_bytes -= refused.len;
-    p->following.refused = (struct buf){ 0 };
-    if (refused.len == 0 || store_writable(log_store(p->log)) == -ENOSPC) {
-        fetcher_request(p);
-    } else if (append_fetched(p, buf_bytes(&refused), p->following.leader_high_watermark)) {
-        fetcher_request(p);
-        fetcher_choose_stream(p, refused.len, log_end(p->log) - end);
+    int error = append_fetched(p, from->records.view, from->high_watermark);
+    if (error == -EAGAIN) {
+        return false;
     }
-    buf_release(&refused);
+    if (error != 0) {
+        fetcher_append_failed(p, error);
+    }
+    if (error == 0 || error == -ENOSPC) {
+        apply_leader_state(p, from);
+    }
+    if (error == 0) {
+        if (p->following.is_probing) {
+            fetcher_request(p);
+        }
+        fetcher_choose_stream(p, from->records.view.len, log_end(p->log) - end);
+    }
+    return true;
 }
 
 /* The leader's log starts above this log's end; or ends below its start; or shares nothing with it,
@@ -190,7 +190,13 @@ static void backup_read_done(struct backup_read *read, int error)
     read->batches = (struct buf){ 0 };
     if (error != 0 || !batches_continue_log(p, buf_bytes(&batches))) {
         fetcher_request_later(p, BROKEN_MS);
-    } else if (append_fetched(p, buf_bytes(&batches), INT64_MAX)) {
+        buf_release(&batches);
+        return;
+    }
+    error = append_fetched(p, buf_bytes(&batches), INT64_MAX);
+    if (error != 0) {
+        fetcher_append_failed(p, error);
+    } else {
         if (from != following->restored_end) { /* one message for consecutive reads */
             diag_warn(p->replicas->diag, DIAG_REPLICA,
                       "the leader cannot read some records; restoring them from this replica's "
@@ -241,10 +247,10 @@ static bool leader_may_lack_prefix(const struct partition *p, int64_t leader_sta
            !image_has(state->isr, state->n_isr, self) && !image_has(state->elr, state->n_elr, self);
 }
 
-void fetcher_take_response(struct partition *p, const struct fetch_response_partition *from)
+bool fetcher_take_response(struct partition *p, const struct fetch_response_partition *from,
+                           bool is_retry)
 {
     bool same_epoch = from->current_leader.leader_epoch == p->leader_epoch;
-    int64_t end = log_end(p->log);
     if (same_epoch && from->log_start_offset >= 0 &&
         from->log_start_offset != p->following.leader_start) {
         p->following.leader_start = from->log_start_offset;
@@ -270,7 +276,7 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
             fetcher_request_later(p, RETRY_MS);
         }
     } else if (!same_epoch) {
-        return; /* never act on a response of another epoch (rule 13) */
+        return true; /* never act on a response of another epoch (rule 13) */
     } else if (p->recovering && mirrored_pending_cut(p) >= 0) {
         fetcher_truncate_checked(p, mirrored_pending_cut(p)); /* a hole may hide it from epochs */
     } else if (from->diverging_epoch.epoch >= 0 || from->diverging_epoch.end_offset >= 0) {
@@ -285,16 +291,11 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
     } else if (log_local_start(p->log) > remote_highest_start(p->remote, from->log_start_offset) &&
                partition_refetch(p, DISCARD_REFETCH,
                                  "it lacks records that are no longer in the bucket")) {
-        return;
+        return true;
     } else if (from->records.view.len == 0) {
         apply_leader_state(p, from);
-    } else if (handle_records(p, from)) {
-        apply_leader_state(p, from);
-        if (p->following.is_probing) {
-            fetcher_request(p);
-        }
-        fetcher_choose_stream(p, from->records.view.len, log_end(p->log) - end);
-    } else if (p->following.no_room) {
-        apply_leader_state(p, from);
+    } else if (is_retry || fetcher_check_records(p, from)) {
+        return fetcher_take_records(p, from);
     }
+    return true;
 }

@@ -85,6 +85,7 @@ static void backup_restored(struct backup_read *read, int error)
 {
     struct partition *p = container_of(read, struct partition, following.backup);
     struct log_append append = { .batches = buf_bytes(&read->batches),
+                                 .is_paced = true,
                                  .history_end = INT64_MAX,
                                  .log_append_ms = -1 };
     if (error != 0) {

@@ -2,6 +2,7 @@
 chronik_scenarios(cluster run)
 chronik_scenarios(cluster leases_test)
 chronik_scenarios(cluster coordinators_test)
+chronik_scenarios(cluster congestion_test)
 
 # Some scenarios again, with the network threads forced on.
 foreach(scenario all_stop_at_once a_paused_broker_is_fenced_and_comes_back

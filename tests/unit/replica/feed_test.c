@@ -99,7 +99,7 @@ static int give(enum feed_frame kind, const struct wire_struct *s, int16_t versi
 struct position {
     int64_t offset;
     int32_t last_epoch, leader_epoch, number;
-    int32_t max_bytes;
+    int32_t max_bytes, room;
 };
 
 static void fetch(struct position at)
@@ -117,6 +117,7 @@ static void fetch(struct position at)
     in.topics = &topic;
     in.n_topics = 1;
     in.session_epoch = at.number;
+    in.max_bytes = at.room ? at.room : in.max_bytes;
     in.replica_state.replica_id = 2;
     in.replica_state.replica_epoch = epoch_of(&fx, 2);
     assert_int_equal(give(FEED_FETCH, wire_fetch.request, FEED_VERSION, &in), 0);
@@ -365,6 +366,24 @@ static void a_leader_whose_epoch_has_not_begun_gives_a_retriable_error(void **st
     end();
 }
 
+static void a_feed_sends_little_beyond_the_room_of_its_follower(void **state)
+{
+    enum { BATCH = 50000, BATCHES = 12 };
+    (void)state;
+    begin();
+    fetch((struct position){ .last_epoch = -1, .max_bytes = MIB(1), .room = 3 * BATCH });
+    for (unsigned i = 0; i < BATCHES; i++) {
+        put_batch(&fx, 1, 1, BATCH);
+        run_durable(&fx, 1);
+    }
+    run_ms(&fx, 1);
+    assert_int_equal(n_answers, 3);
+    progress(3, 3, 0);
+    assert_true(n_answers > 3);
+    assert_in_range(answers[3].bytes, 2 * BATCH, 7 * BATCH); /* a slow test looks like distance */
+    end();
+}
+
 static void unknown_partitions_are_refused(void **state)
 {
     (void)state;
@@ -540,6 +559,7 @@ int main(void)
         cmocka_unit_test(what_is_said_right_behind_a_fetch_counts),
         cmocka_unit_test(followers_of_other_epochs_are_told_or_waited_for),
         cmocka_unit_test(a_leader_whose_epoch_has_not_begun_gives_a_retriable_error),
+        cmocka_unit_test(a_feed_sends_little_beyond_the_room_of_its_follower),
         cmocka_unit_test(unknown_partitions_are_refused),
         cmocka_unit_test(a_partition_that_is_forgotten_gets_nothing_more),
         cmocka_unit_test(what_a_follower_says_on_its_present_stream_counts),

@@ -722,6 +722,105 @@ static void a_follower_without_room_goes_on_when_there_is_some(void **state)
     end();
 }
 
+enum { HELD_BATCHES = 40, HELD_LEN = 20000 };
+
+static bool holds_all(struct replica_fixture *f)
+{
+    return f->nodes[2].replicas.held_bytes >= (uint64_t)HELD_BATCHES * HELD_LEN;
+}
+
+/* Node 2 holds the batches, which it has received in several responses. */
+static void hold_records(void)
+{
+    begin(true);
+    fx.nodes[2].replicas.fetch_max_bytes = MIB(1);
+    fx.nodes[2].replicas.fetch_response_max_bytes = MIB(8);
+    connect_nodes(&fx);
+    put_records(&fx, 1, 1);
+    run_until(&fx, all_committed);
+    log_freeze(partition_at(&fx, 2)->log, true);
+    for (unsigned i = 0; i < HELD_BATCHES; i++) {
+        put_batch(&fx, 1, 1, HELD_LEN);
+        if (i % 10 == 0) {
+            run_durable(&fx, 1);
+        }
+    }
+    run_until(&fx, holds_all);
+    assert_int_equal(end_at(&fx, 2), 1);
+}
+
+static void finish_holding(void)
+{
+    log_freeze(partition_at(&fx, 2)->log, false);
+    run_until(&fx, all_committed);
+    assert_int_equal(fx.nodes[2].replicas.held_bytes, 0);
+    assert_same_logs(&fx, 1, 2);
+}
+
+static void records_that_wait_for_room_are_not_sent_again(void **state)
+{
+    const struct line *line = line_of(&fx, 2, 1, FETCHER_HOT);
+    (void)state;
+    hold_records();
+    unsigned n_fetches = line->n_fetches, n_progress = line->n_progress;
+    while (line->n_progress < n_progress + 2) { /* the leader hears that the link works */
+        run_ms(&fx, 20);
+    }
+    finish_holding();
+    assert_int_equal(line->n_fetches, n_fetches);
+    assert_int_equal(fx.nodes[1].replicas.replicated_out,
+                     fx.nodes[2].replicas.replicated_in + fx.nodes[3].replicas.replicated_in);
+    end();
+}
+
+static void a_new_stream_replaces_the_held_records(void **state)
+{
+    struct line *line = line_of(&fx, 2, 1, FETCHER_HOT);
+    (void)state;
+    hold_records();
+    close_line(line);
+    open_line(line);
+    assert_int_equal(fx.nodes[2].replicas.held_bytes, 0);
+    finish_holding();
+    end();
+}
+
+static void held_records_of_an_earlier_epoch_are_never_appended(void **state)
+{
+    (void)state;
+    hold_records();
+    change(&fx, 2, "23");
+    tell(&fx, 2);
+    assert_int_equal(fx.nodes[2].replicas.held_bytes, 0);
+    log_freeze(partition_at(&fx, 2)->log, false);
+    run_ms(&fx, 300);
+    assert_int_equal(end_at(&fx, 2), 1);
+    end();
+}
+
+static void records_beyond_the_memory_budget_are_fetched_again(void **state)
+{
+    (void)state;
+    hold_records();
+    const struct line *line = line_of(&fx, 2, 1, FETCHER_HOT);
+    unsigned n_fetches = line->n_fetches;
+    fx.nodes[2].replicas.memory_bytes = 0; /* the share is now 1 MiB */
+    for (unsigned i = 0; line->n_fetches == n_fetches; i++) {
+        if (i < 4) {
+            put_batch(&fx, 1, 1, 200000);
+        }
+        run_ms(&fx, 5);
+        assert_in_range(fx.nodes[2].replicas.held_bytes, 0, MIB(2));
+    }
+    log_freeze(partition_at(&fx, 2)->log, false);
+    while (!same_ends(&fx)) {
+        connect_nodes(&fx);
+        run_ms(&fx, 2);
+    }
+    assert_same_logs(&fx, 1, 2);
+    end();
+}
+
 static void a_restarted_follower_goes_on_where_it_was(void **state)
 {
     (void)state;
@@ -831,6 +930,10 @@ int main(void)
         cmocka_unit_test(deleted_records_are_gone_everywhere_without_any_new_ones),
         cmocka_unit_test(an_empty_log_goes_back_to_where_its_leader_is),
         cmocka_unit_test(a_follower_without_room_goes_on_when_there_is_some),
+        cmocka_unit_test(records_that_wait_for_room_are_not_sent_again),
+        cmocka_unit_test(a_new_stream_replaces_the_held_records),
+        cmocka_unit_test(held_records_of_an_earlier_epoch_are_never_appended),
+        cmocka_unit_test(records_beyond_the_memory_budget_are_fetched_again),
         cmocka_unit_test(a_restarted_follower_goes_on_where_it_was),
         cmocka_unit_test(a_stopped_follower_delays_no_other),
         cmocka_unit_test(a_follower_goes_on_behind_what_was_deleted_in_front_of_it),
