@@ -107,6 +107,12 @@ class Nodes(contextlib.ExitStack):
         if any([sync.wait() for sync in syncs]):
             raise RuntimeError("a sync has failed")
 
+    def is_freeing_files(self):
+        """chronikd shortens a large segment after it has removed the name."""
+        return any(os.path.realpath(link).endswith(".log (deleted)")
+                   for node in self.nodes if isinstance(node, Chronikd)
+                   for link in pathlib.Path(f"/proc/{node.pid()}/fd").iterdir())
+
     def files(self, topic):
         return [pathlib.Path(folder, name) for data in self.data
                 for folder, _, names in os.walk(data) if topic in folder for name in names]

@@ -104,7 +104,7 @@ def default(turn):
 def rate(turn, records_s):
     return produce(turn, topic=turn.topic(PARTITIONS), partitions=PARTITIONS, rate=records_s,
                    producers=4, consumers=2, lead_ms=duration_ms(turn, 2),
-                   ms=duration_ms(turn, 20), **LIVE)
+                   ms=duration_ms(turn, 15), **LIVE)
 
 
 def live_load(turn, topic):
@@ -142,5 +142,5 @@ def restart(turn):
 def bare(turn):
     """The control for the latencies of a light load: it shows the pauses of the disk itself."""
     line = turn.rig.tools.run("diskloop", turn.broker.disks[0] / "bare", 4096,
-                              duration_ms(turn, 20), "paced")
+                              duration_ms(turn, 15), "paced")
     return {key: value for key, value in line.items() if key.endswith("_us")}

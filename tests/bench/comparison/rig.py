@@ -128,6 +128,7 @@ class Turn:
             self.broker.sync()
             time.sleep(0.1)
             return self.broker.written_bytes() - before < QUIET_BYTES * len(self.broker.nodes)
+        wait_for(lambda: not self.broker.is_freeing_files(), f"a removal on {self.name}")
         wait_for(is_quiet, f"the last write of {self.name}")
 
     def run(self, function):
