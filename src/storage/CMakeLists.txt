@@ -92,6 +92,7 @@ chronik_layer(storage
 
     truncate/discard.c
     truncate/backup.c
+    truncate/reclaim.c
     truncate/remove.c
     truncate/restart_records.c
     truncate/retention.c

@@ -91,15 +91,11 @@ static struct journal_position append_to_journal(struct log *log, const struct r
         .payload = run->bytes,
     };
     struct store *store = log->store;
-    uint64_t now = loop_now_ns(store->loop);
     direct_fall_back(log);
     journal_add(store->journal, &record, &position);
     journal_mark(store->journal, &log->owner, run->last + 1);
     if (run->bytes.len < store->config.direct_bytes) {
-        governor_small_append(&store->governor, position.lsn, now);
-    } else if (run->bytes.len >= store->config.sync_batch_bytes) {
-        governor_bulk_begin(&store->governor, 2 * run->bytes.len, now); /* both copies */
-        governor_bulk_end(&store->governor, now);
+        governor_small_append(&store->governor, position.lsn, loop_now_ns(store->loop));
     }
     return position;
 }
@@ -216,9 +212,9 @@ static int append_admit(struct log *log, struct log_append *append)
         journal_grow(store->journal, append->batches.len); /* the leader's journal took it */
     }
     error = room_for(store, append->batches.len);
-    if (error == 0 && !append->urgent &&
-        direct_must_yield(log, append->batches.len, append->mode != APPEND_COPY)) {
-        append->yields = store->direct.yielded = true;
+    if (error == 0 && !append->urgent && !append->is_paced &&
+        direct_must_yield(log, append->batches.len)) {
+        append->yields = true;
         store->stats.refused++;
         return -EAGAIN;
     }
@@ -259,7 +255,7 @@ int log_append(struct log *log, struct log_append *append)
     if (error != 0) {
         return error;
     }
-    direct_count_append(store, rest.len, append->mode != APPEND_COPY);
+    direct_count_append(store, rest.len);
     append->base_offset = -1;
     while (rest.len > 0) {
         struct batch b;

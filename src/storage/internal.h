@@ -56,6 +56,7 @@
 #include "storage/truncate/log_ops.h"
 #include "storage/truncate/discards.h"
 #include "storage/truncate/backup.h"
+#include "storage/truncate/reclaim.h"
 #include "storage/truncate/removals.h"
 #include "storage/truncate/retention.h"
 #include "storage/truncate/wait_table.h"
@@ -215,6 +216,7 @@ struct store {
     struct list prepends; /* of struct prepending */
     struct list repairs;  /* of struct repair_op; the first one is in progress */
     struct removals removals;
+    struct reclaim reclaim;
     struct discards discards;
     struct list backups; /* backup files of logs that are being fetched again (backup.c) */
     struct stray_dirs strays;

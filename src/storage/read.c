@@ -456,7 +456,7 @@ static void read_done(struct disk_request *req, int64_t result)
 {
     struct read_op *op = container_of(req, struct read_op, req);
     struct store *store = op->log->store;
-    governor_end(&store->governor, IO_SEGMENT_READS, op->len, loop_now_ns(store->loop));
+    governor_end(&store->governor, IO_SEGMENT_READS, op->len);
     read_pump(store);
     if (!read_is_valid(op, result < 0 && result != -EIO ? (int)result : 0)) {
         return;

@@ -61,7 +61,7 @@ static void durable(void *arg, uint64_t lsn, const struct journal_mark *marks, s
     store_defer_work(store);
     if (store->slabs.opened != store->space.slabs_seen) {
         store->space.slabs_seen = store->slabs.opened;
-        if (slabs_held(&store->slabs) > store->slabs.budget / 2) {
+        if (slabs_held(&store->slabs) > store->slabs.budget / 4 * 3) {
             writer_free_memory(store);
         }
     }
@@ -77,11 +77,11 @@ static void store_io_progressed(void *arg)
     store_defer_work(arg);
 }
 
-static void journal_has_written(void *arg, uint64_t bytes, uint64_t ns, unsigned n)
+static void journal_has_written(void *arg, uint64_t bytes, uint64_t ns)
 {
     struct store *store = arg;
-    ns /= bytes >= GOVERNOR_LARGE_BYTES ? n : 1; /* writes in flight share the throughput */
-    governor_journal_wrote(&store->governor, bytes, ns, loop_now_ns(store->loop));
+    governor_journal_wrote(&store->governor, bytes, ns);
+    direct_journal_wrote(store, ns);
 }
 
 static const struct journal_events JOURNAL_EVENTS = {
@@ -116,7 +116,7 @@ static void set_defaults(struct store_config *config)
     store_default_to(&config->tail_bytes, MIB(64));
     store_default_to(&config->checkpoint_max_ns, 60 * NS_PER_S);
     store_default_to(&config->checkpoint_idle_ns, NS_PER_S);
-    store_default_to(&config->write_age_ns, 500 * NS_PER_MS);
+    store_default_to(&config->write_age_ns, 5 * NS_PER_S);
     store_default_to(&config->write_back_bytes, KIB(256));
     store_default_to(&config->direct_bytes, KIB(12));
     store_default_to(&config->sync_batch_bytes, KIB(256));
@@ -239,6 +239,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     list_init(&store->prepends);
     list_init(&store->repairs);
     removals_init(store);
+    reclaim_init(store);
     list_init(&store->discards.waiting);
     list_init(&store->backups);
     checkpoint_init(store);
@@ -280,8 +281,7 @@ void store_free(struct store *store)
     }
     check(store->state == STORE_CLOSED);
     timer_cancel(&store->writer.timer);
-    timer_cancel(&store->writer.due);
-    timer_cancel(&store->writer.linger);
+    timer_cancel(&store->writer.retry);
     timer_cancel(&store->checkpoints.timer);
     timer_cancel(&store->space.timer);
     timer_cancel(&store->direct.timeout);
@@ -290,6 +290,7 @@ void store_free(struct store *store)
     files_end(&store->files);
     checkpoint_drop(store);
     removals_release(store);
+    reclaim_release(store);
     backup_release(store);
     stray_dirs_release(store);
     cleaner_free(store);

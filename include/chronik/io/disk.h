@@ -44,9 +44,9 @@ void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
 
 /* Writes one piece into the page cache, and waits until the disk has taken all dirty pages of the
  * file. Only a later sync makes them durable. A failed write-back gives -EIO whatever its cause,
- * and is reported to the next sync as well. */
+ * and is reported to the next sync as well. `step` is as for disk_write_past_cache(). */
 void disk_write_through(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, disk_done *done);
+                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done);
 
 /* Writes one piece with O_DIRECT, if the file system allows it. That costs less CPU time, and far
  * less where the page cache would grow into untouched memory. The piece's address and `at` must be

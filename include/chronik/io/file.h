@@ -55,6 +55,9 @@ int file_sync(struct file *file);
 int file_truncate(struct file *file, uint64_t len);
 int64_t file_size(const struct file *file);
 
+/* Returns true if the file is known to have no name, and no other descriptor in any process. */
+bool file_is_abandoned(const struct file *file);
+
 /* Extends the file to `len` bytes, and allocates all of its blocks. */
 int file_allocate(struct file *file, uint64_t len);
 
@@ -92,6 +95,9 @@ int dir_sync(const char *path);
 /* Syncs a directory and all its ancestors: the process that created them may have been killed
  * before it synced them. Directories that cannot be synced are skipped, except on -EIO. */
 int dir_sync_parents(const char *path);
+
+/* Returns true if the path itself is a symbolic link. */
+bool path_is_link(const char *path);
 
 struct dir_entry {
     char *name;

@@ -45,7 +45,7 @@ struct store_config {
     uint64_t reserve_bytes; /* space kept free (rule 23); UINT64_MAX: 5 GiB or 5 % */
     uint64_t checkpoint_max_ns, checkpoint_idle_ns; /* 0: 60 s after the first, 1 s after the last
                                                        change */
-    uint64_t write_age_ns;     /* 0: 500 ms; an append reaches its segment about this late */
+    uint64_t write_age_ns;     /* 0: 5 s; an append reaches its segment at most about this late */
     uint64_t write_back_bytes; /* a piece of write-back (write_back.h); 0: 256 KiB */
     uint64_t direct_bytes;     /* minimum size of a direct append (direct_write.h); 0: 12 KiB */
     uint64_t sync_batch_bytes; /* shorter direct writes share a sync; 0: 256 KiB */

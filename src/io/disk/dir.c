@@ -62,6 +62,12 @@ int dir_make(const char *path)
     return result(mkdir(path, DIR_MODE));
 }
 
+bool path_is_link(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
+}
+
 char *path_parent(const char *path)
 {
     size_t len = strlen(path);

@@ -20,19 +20,33 @@ enum { DESCRIPTORS_WAIT_MS = 50 };
 
 /* Waiting for write-back consumes the descriptor's report of an error, which a concurrent sync must
  * not miss (rule 19). So the wait uses a descriptor of its own, or is left out. */
-static int disk_write_back(const struct file *file)
+static int disk_write_back(const struct file *file, int own_fd)
+{
+    unsigned wait = own_fd >= 0 ? SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER : 0;
+    int result =
+        sync_file_range(own_fd >= 0 ? own_fd : file->fd, 0, 0, SYNC_FILE_RANGE_WRITE | wait);
+    /* A sandbox may lack the call. */
+    return result != 0 && errno != ENOSYS && errno != EPERM ? -EIO : 0;
+}
+
+/* Steps end with a block, so that no block is written twice. */
+static int run_write_through(struct disk_op *op)
 {
     char path[32];
-    snprintf(path, sizeof path, "/proc/self/fd/%d", file->fd);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    unsigned wait = fd >= 0 ? SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER : 0;
-    int result = sync_file_range(fd >= 0 ? fd : file->fd, 0, 0, SYNC_FILE_RANGE_WRITE | wait);
-    bool failed =
-        result != 0 && errno != ENOSYS && errno != EPERM; /* a sandbox may lack the call */
-    if (fd >= 0) {
-        close(fd);
+    snprintf(path, sizeof path, "/proc/self/fd/%d", op->file->fd);
+    int own_fd = open(path, O_RDONLY | O_CLOEXEC), error = 0;
+    const uint8_t *data = op->transfer.iov->iov_base;
+    size_t len = op->transfer.iov->iov_len, step = op->step;
+    for (size_t done = 0, n; error == 0 && done < len; done += n) {
+        uint64_t at = op->transfer.at + done;
+        n = step > 0 && len - done > step + step / 2 ? step - at % FILE_BLOCK : len - done;
+        error = file_write_at(op->file, data + done, n, at);
+        error = error == 0 ? disk_write_back(op->file, own_fd) : error;
     }
-    return failed ? -EIO : 0;
+    if (own_fd >= 0) {
+        close(own_fd);
+    }
+    return error;
 }
 
 static int64_t run_write(struct disk_op *op)
@@ -51,7 +65,7 @@ static int64_t run_write(struct disk_op *op)
     if (error == 0 && op->durably && (through_cache || !at_once)) {
         return file_sync(op->file) == 0 ? 0 : -EIO; /* a failed sync must never be retried */
     }
-    return error == 0 && op->through ? disk_write_back(op->file) : error;
+    return error;
 }
 
 static int64_t run_blocking(struct disk_op *op)
@@ -66,7 +80,7 @@ static int64_t run_blocking(struct disk_op *op)
     case DISK_READ: /* from the start: the ring may have begun the transfer */
         return file_readv_at(op->file, t->iov, t->n, t->at - t->moved);
     case DISK_WRITE:
-        return run_write(op);
+        return op->through ? run_write_through(op) : run_write(op);
     case DISK_SYNC:
         return file_sync(op->file);
     case DISK_UNLINK:
@@ -199,11 +213,12 @@ void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
 }
 
 void disk_write_through(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, disk_done *done)
+                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
 {
     struct disk_op *op = disk_new_op(DISK_WRITE, req, done);
     op->file = file;
     op->through = true;
+    op->step = step;
     transfer_start(&op->transfer, piece, 1, at);
     disk_start(loop, op);
 }

@@ -21,7 +21,7 @@ struct disk_op {
     bool through;             /* write: see disk_write_through() */
     bool past_cache;          /* write: see disk_write_past_cache() */
     bool durably;             /* write: see disk_write_durably() */
-    size_t step;              /* for either of these */
+    size_t step;              /* for any of these */
     bool syncing;             /* a durable write without O_DIRECT: written, now fdatasync */
 
     char *path;

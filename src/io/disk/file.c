@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -307,6 +308,18 @@ int file_sync(struct file *file)
 int file_truncate(struct file *file, uint64_t len)
 {
     return TEMP_FAILURE_RETRY(ftruncate(file->fd, (off_t)len)) == 0 ? 0 : -errno;
+}
+
+/* A write lease is granted only if no other descriptor or mapping exists. Another open would break
+ * the lease with a signal, so the signal is one that is ignored by default. */
+bool file_is_abandoned(const struct file *file)
+{
+    struct stat st;
+    if (fstat(file->fd, &st) != 0 || st.st_nlink > 0 || fcntl(file->fd, F_SETSIG, SIGURG) != 0 ||
+        fcntl(file->fd, F_SETLEASE, F_WRLCK) != 0) {
+        return false;
+    }
+    return fcntl(file->fd, F_SETLEASE, F_UNLCK) == 0;
 }
 
 int file_allocate(struct file *file, uint64_t len)

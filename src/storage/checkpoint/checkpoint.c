@@ -49,12 +49,14 @@ static const struct state CHECKPOINT_STATES[] = {
 
 /* ---- scheduling -------------------------------------------------------------------------------*/
 
-/* Returns true if reusing the journal's chunks is cheaper than filling a new chunk with zeros. A
- * checkpoint costs a write and a sync for each log that has changed. */
+/* Returns true if the journal should reuse its chunks instead of growing. A checkpoint costs a write
+ * and a sync for each log that has changed, so a large journal is cheaper in the long run. But a new
+ * chunk is filled with zeros, and those may add only a quarter to the journal's writes. */
 static bool checkpoint_saves_growth(const struct store *store)
 {
+    const struct journal_stats *stats = journal_stats(store->journal);
     uint64_t n_logs = max_u64(store->files.n_dirty, store->writer.n_active);
-    return store->checkpoints.running == NULL &&
+    return store->checkpoints.running == NULL && stats->zero_bytes > stats->bytes / 4 &&
            journal_wants_back(store->journal) > MIB(8) + n_logs * KIB(256);
 }
 
@@ -200,7 +202,7 @@ static void checkpoint_end(struct checkpoint *c)
     int error = c->error;
 
     store->checkpoints.running = NULL;
-    timer_cancel(&store->direct.timeout);
+    direct_checkpoint_ended(store);
     if (error == 0) {
         uint64_t file_bytes = bytes_of_files(c) + base_saved(store);
         check(lsn >= store->checkpoints.saved_lsn);

@@ -32,6 +32,7 @@ struct cleaner {
     bool takes_all;              /* a round of store_clean() has not ended yet */
     bool running;                /* a job is running */
     uint64_t began_ns, slice_ns; /* start of this compaction, and of this job */
+    uint64_t appended;           /* the store's appended bytes when the last job began */
     uint64_t quiet_ns;           /* the governor's quiet latency when this compaction began */
     struct latency_sum writes;   /* small journal writes before this job */
     struct {
@@ -168,6 +169,7 @@ static void start_slice(struct cleaner *cleaner)
     cleaner->running = true;
     cleaner->slice_ns = loop_now_ns(cleaner->store->loop);
     cleaner->writes = cleaner->store->governor.small.total;
+    cleaner->appended = cleaner->store->stats.append_bytes;
     store_job_start(cleaner->store, &cleaner->run->job, cleaning_run, slice_done);
 }
 
@@ -291,13 +293,12 @@ static void cleaner_failed(struct cleaner *cleaner)
  * so all of the job's time counts under a heavy load, or if an append waits and no write ended. */
 static uint64_t cleaner_append_delay_ns(const struct cleaner *cleaner, uint64_t now_ns)
 {
-    enum { SLOW_FACTOR = 2, HEAVY_BYTES_PER_S = 16 * 1000 * 1000 };
+    enum { SLOW_FACTOR = 2, HEAVY_BYTES_PER_MS = 16 * 1000 };
     const struct governor *g = &cleaner->store->governor;
     uint64_t took_ns = now_ns - cleaner->slice_ns;
     uint64_t n = g->small.total.n - cleaner->writes.n, ns = g->small.total.ns - cleaner->writes.ns;
-    bool is_heavy =
-        g->load.append_rate > HEAVY_BYTES_PER_S && now_ns < g->load.sample_ns + NS_PER_S;
-    if (is_heavy || (n == 0 && g->small.lsn != 0)) {
+    uint64_t appended = cleaner->store->stats.append_bytes - cleaner->appended;
+    if (appended > took_ns * HEAVY_BYTES_PER_MS / NS_PER_MS || (n == 0 && g->small.lsn != 0)) {
         return took_ns;
     }
     return min_u64(ns - min_u64(ns, n * SLOW_FACTOR * cleaner->quiet_ns), took_ns);
@@ -386,7 +387,7 @@ static void cleaner_begin(struct cleaner *cleaner, struct log *log,
     cleaner->prepend_lsn = log->prepend_lsn;
     log->clean_round = cleaner_round(cleaner, log);
     cleaner->began_ns = loop_now_ns(cleaner->store->loop);
-    cleaner->quiet_ns = cleaner->store->governor.quiet_ns;
+    cleaner->quiet_ns = cleaner->store->governor.small.quiet_ns;
     cleaner->read_bytes = cleaner->kept_bytes = 0;
     cleaner_list_files(cleaner, cleanable->n);
     start_slice(cleaner);

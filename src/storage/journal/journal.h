@@ -34,8 +34,8 @@ struct journal_events {
     /* Everything up to `lsn` is on stable storage; the marks are of the group `lsn`. */
     void (*durable)(void *arg, uint64_t lsn, const struct journal_mark *marks, size_t n);
 
-    /* A write of `bytes`, with batches among them, took `ns`. It began as one of `n` in flight. */
-    void (*wrote)(void *arg, uint64_t bytes, uint64_t ns, unsigned n);
+    /* A write of `bytes`, with batches among them, took `ns`. */
+    void (*wrote)(void *arg, uint64_t bytes, uint64_t ns);
 
     /* The journal has failed; called once. `what`: a static text that names the failed action. */
     void (*failed)(void *arg, int error, const char *what);

@@ -117,7 +117,7 @@ static void journal_wrote(struct disk_request *req, int64_t result)
         uint64_t ns = loop_now_ns(j->loop) - group->began_ns;
         metric_observe(&j->stats.write_ns, ns);
         if (group->n_appends > 0) {
-            j->events->wrote(j->arg, group->len, ns, group->pending + 1);
+            j->events->wrote(j->arg, group->len, ns);
         }
     }
     while ((group = first_group(&j->in_flight)) != NULL && group->written) {

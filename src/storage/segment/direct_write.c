@@ -9,35 +9,32 @@
  * journal holds no truncation that replay would have to apply first.
  *
  * When any other record of the log is journalled, or a checkpoint begins, entries without a record
- * fall back to the journal at once. Small appends would wait behind them. So while there are small
- * appends, large ones yield at the end of a segment until a checkpoint covers the next one. */
+ * fall back to the journal at once. Small appends would wait behind them. So large appends yield
+ * at the end of a segment, until a checkpoint covers the next segment. */
 #include "storage/internal.h"
 
 enum {
-    /* bytes that a checkpoint may journal, without small appends */
-    FALL_BACK_MAX = 2 * 1024 * 1024,
-    OVERTAKEN_MAX = 2 * 1024 * 1024, /* limits the burst of large appends after a long wait */
     QUEUED_MAX = 1024 * 1024, /* bytes in the journal at which large appends yield to small ones */
-    PEAK_DECAY = 16,          /* a peak falls by 1/16 with each append */
+    MUCH_IN_FLIGHT = 16,      /* times `direct_bytes`: a log with this much is written directly */
     LARGE_SEGMENT = 5000,     /* times `direct_bytes`: smaller segments fill too soon */
-    ALIGN_FROM = 4, /* times `direct_bytes`: worth an extra block of memory to save a copy */
 };
 
-#define DRAIN_NS     (200 * NS_PER_MS)
-#define DRAIN_MAX_NS (2 * NS_PER_S)   /* beside small appends */
-#define EXTENSION_NS (60 * NS_PER_S)  /* after the last slab of direct appends */
-#define SHRINK_NS    (10 * NS_PER_MS) /* for each slab, so that no turn frees a gigabyte */
+/* A journal write this slow, with much in flight, makes large appends direct for a while. */
+#define OVERLOADED_WRITE_NS (8 * NS_PER_MS)
+#define OVERLOADED_MIN_NS   (125 * NS_PER_MS)
+#define OVERLOADED_MAX_NS   (8 * NS_PER_S)
 
-/* Thresholds in multiples of `direct_bytes`. An append is direct if its log has `own` in flight, or
- * `own_when_busy` while all logs together have `all`. */
-static const struct direct_from {
-    unsigned own, own_when_busy, all;
-} DIRECT_FROM[] = {
-    [false] = { .own = 16, .own_when_busy = 8, .all = 40 },
-    [true] = { .own = 8, .own_when_busy = 1, .all = 16 }, /* on a slow disk */
-};
+#define COVER_NS     (200 * NS_PER_MS) /* large appends wait for a checkpoint of their segment */
+#define DRAIN_NS     (2 * NS_PER_S)    /* a checkpoint waits for direct appends */
+#define EXTENSION_NS (60 * NS_PER_S)   /* after the last slab of direct appends */
+#define SHRINK_NS    (10 * NS_PER_MS)  /* for each slab, so that no turn frees a gigabyte */
 
 /* ---- choosing ---------------------------------------------------------------------------------*/
+
+static uint64_t direct_much(const struct store *store)
+{
+    return MUCH_IN_FLIGHT * store->config.direct_bytes;
+}
 
 /* Returns true if the log's segments are large enough to justify a checkpoint for each. */
 static bool direct_segment_is_large(const struct log *log)
@@ -58,13 +55,6 @@ static bool direct_is_checkpointed(const struct log *log, const struct segment *
            segment->begun_lsn <= log->store->checkpoints.saved_lsn;
 }
 
-/* The peak rises at once and falls slowly, since clients that wait for responses send in bursts. */
-static uint64_t direct_track_peak(uint64_t *most, uint64_t bytes)
-{
-    *most = max_u64(bytes, *most - *most / PEAK_DECAY);
-    return *most;
-}
-
 /* Returns the log's bytes that are not durable yet, counting up to `most`. */
 static uint64_t log_in_flight(const struct log *log, uint64_t most)
 {
@@ -80,40 +70,54 @@ static uint64_t log_in_flight(const struct log *log, uint64_t most)
     return bytes;
 }
 
-/* A direct write saves the disk a second copy, and costs a second wait and one write per log. So it
- * pays if a log has much in flight, which is written together. It pays earlier if all logs have so
- * much that the disk must be the bottleneck, or if the disk is slow. But any pause leaves much in
- * flight, and direct writes then keep it so. A disk that is known to take both copies therefore
- * counts as neither busy nor slow. */
-static bool direct_is_worthwhile(struct log *log, uint64_t len)
+/* Write-back that falls behind slows the journal, so a long queue in the journal shows that the disk
+ * cannot take two copies of the load. A pause of the disk looks the same, and direct appends remove
+ * the queue. The verdict therefore expires soon, and lasts longer only if the queue returns within
+ * a second. */
+void direct_journal_wrote(struct store *store, uint64_t ns)
 {
-    struct store *store = log->store;
-    uint64_t least = store->config.direct_bytes;
-    if (len < least) {
-        return false;
+    struct direct_writes *direct = &store->direct;
+    uint64_t now_ns = loop_now_ns(store->loop);
+    if (ns < OVERLOADED_WRITE_NS || now_ns < direct->overloaded_until_ns ||
+        journal_in_flight(store->journal) < direct_much(store)) {
+        return;
     }
-    const struct direct_from *from = &DIRECT_FROM[store->governor.disk.is_slow];
-    uint64_t all = len + store->slabs.unrecorded_bytes + journal_in_flight(store->journal);
-    bool busy = direct_track_peak(&store->direct.in_flight, all) >= from->all * least;
-    uint64_t own = len + log_in_flight(log, 2 * DIRECT_FROM[false].own * least);
-    unsigned enough = busy ? from->own_when_busy : from->own;
-    if (governor_takes_twice(&store->governor)) {
-        enough = DIRECT_FROM[false].own;
-    }
-    return direct_track_peak(&log->in_flight, own) >= enough * least;
+    bool is_again = now_ns < direct->overloaded_until_ns + NS_PER_S;
+    direct->overloaded_ns = is_again ? min_u64(4 * direct->overloaded_ns, OVERLOADED_MAX_NS) : 0;
+    direct->overloaded_ns = max_u64(direct->overloaded_ns, OVERLOADED_MIN_NS);
+    direct->overloaded_until_ns = now_ns + direct->overloaded_ns;
+}
+
+/* Direct appends that queue up prove the same. */
+static bool direct_disk_is_overloaded(const struct store *store)
+{
+    return loop_now_ns(store->loop) < store->direct.overloaded_until_ns ||
+           store->slabs.unrecorded_bytes >= store->governor.limit[IO_SEGMENT_WRITES] / 2;
+}
+
+/* A direct write saves the disk a second copy, and costs a second wait and a write for each log.
+ * That pays if the log has much in flight, which is written together, or if the disk is overloaded.
+ * The log's peak rises at once and falls over several appends, because clients that wait for
+ * responses send in bursts. */
+static bool direct_pays(struct log *log, uint64_t len)
+{
+    uint64_t much = direct_much(log->store);
+    uint64_t own = min_u64(len + log_in_flight(log, 2 * much), 2 * much);
+    log->in_flight = max_u64(own, log->in_flight - log->in_flight / 16);
+    return direct_disk_is_overloaded(log->store) || log->in_flight >= much;
 }
 
 /* Appends to this segment are journalled until a checkpoint covers it. Large appends wait for that,
- * but briefly and only once. */
+ * but only for a limited time. */
 static void direct_request_checkpoint(struct store *store, const struct segment *segment)
 {
-    if (store->checkpoints.requested_soon || direct_is_checkpointing(store, segment)) {
-        return;
+    if (!store->direct.has_waited) {
+        store->direct.has_waited = true;
+        timer_set_in(&store->direct.timeout, COVER_NS);
     }
-    store->checkpoints.requested_soon = true;
-    store_defer_work(store);
-    if (!store_is_alone(store)) {
-        timer_set_in(&store->direct.timeout, DRAIN_NS);
+    if (!store->checkpoints.requested_soon && !direct_is_checkpointing(store, segment)) {
+        store->checkpoints.requested_soon = true;
+        store_defer_work(store);
     }
 }
 
@@ -121,7 +125,8 @@ bool direct_accepts(struct log *log, uint64_t len)
 {
     struct store *store = log->store;
     const struct segment *segment = log_last_segment(log);
-    bool wanted = direct_is_worthwhile(log, len) || !tail_is_recorded(&log->tail);
+    bool wanted = (len >= store->config.direct_bytes && direct_pays(log, len)) ||
+                  !tail_is_recorded(&log->tail);
     if (!wanted || len > DIRECT_MAX || !journal_takes_direct(store->journal) || store->space.full ||
         !list_empty(&store->writer.stuck)) {
         return false;
@@ -139,56 +144,50 @@ bool direct_accepts(struct log *log, uint64_t len)
 static bool direct_rolls(const struct log *log, const struct segment *segment, uint64_t len)
 {
     return segment->bytes + len > log->config.segment_bytes && !tail_is_recorded(&log->tail) &&
-           direct_segment_is_large(log) && !store_is_alone(log->store);
+           direct_segment_is_large(log);
 }
 
-void direct_count_append(struct store *store, uint64_t len, bool as_leader)
+/* The limit keeps large appends from bursting after a long wait. */
+void direct_count_append(struct store *store, uint64_t len)
 {
     struct direct_writes *direct = &store->direct;
-    governor_count(&store->governor, len, 0, loop_now_ns(store->loop));
     if (len >= store->config.direct_bytes) {
-        direct->overtaken -= as_leader ? min_u64(len, direct->overtaken) : 0;
+        direct->overtaken -= min_u64(len, direct->overtaken);
     } else if (direct->yielded) {
-        direct->overtaken = min_u64(direct->overtaken + len, OVERTAKEN_MAX);
+        direct->overtaken = min_u64(direct->overtaken + len, 2 * (uint64_t)QUEUED_MAX);
     }
 }
 
 /* Returns true if a large append has to yield to small appends. Small appends alone can congest the
  * store, so large appends get at least as many bytes as have overtaken them. */
-static bool direct_is_congested(struct store *store, bool journalled)
+static bool direct_is_congested(const struct store *store, bool journalled)
 {
     /* Small appends would soon find no room; they would wait behind large ones in the journal. */
     bool is_full = store->slabs.unwritten_bytes > store->slabs.budget / 2;
-    bool is_crowded =
-        journalled && (journal_in_flight(store->journal) > QUEUED_MAX ||
-                       !governor_bulk_is_due(&store->governor, loop_now_ns(store->loop)));
-
-    if (store_is_alone(store) || !(is_full || is_crowded) ||
-        store->direct.overtaken >= QUEUED_MAX) {
-        return false;
-    }
-    writer_await_rate(store);
-    return true;
+    bool is_crowded = journalled && journal_in_flight(store->journal) > QUEUED_MAX;
+    return (is_full || is_crowded) && store->direct.overtaken < QUEUED_MAX;
 }
 
-bool direct_must_yield(struct log *log, uint64_t len, bool as_leader)
+bool direct_must_yield(struct log *log, uint64_t len)
 {
     struct store *store = log->store;
+    struct direct_writes *direct = &store->direct;
     const struct segment *segment = log_last_segment(log);
     if (len < store->config.direct_bytes) {
         return false;
     }
     bool journalled = segment == NULL || !direct_is_checkpointed(log, segment);
-    if (as_leader && direct_is_congested(store, journalled)) {
+    if (segment != NULL && journalled && timer_is_set(&direct->timeout) &&
+        log->in_flight >= direct_much(store)) {
+        direct->awaits_checkpoint = true;
         return true;
     }
-    if (segment == NULL) {
-        return false;
+    bool yields = direct_is_congested(store, journalled);
+    if (segment != NULL) {
+        yields |= direct->draining_since_ns != 0 || direct_rolls(log, segment, len);
     }
-    bool waits = timer_is_set(&store->direct.timeout) && journalled &&
-                 len >= DIRECT_FROM[false].own * store->config.direct_bytes;
-    return (store->direct.draining_since_ns != 0 && as_leader) || waits ||
-           direct_rolls(log, segment, len);
+    direct->yielded |= yields;
+    return yields;
 }
 
 /* Returns a position in the slab that is preceded by the `front` bytes of the file's current block:
@@ -252,7 +251,7 @@ struct journal_position direct_put(struct log *log, struct bytes batches, bool a
     if (as_leader && store->slabs.extension_max >= RECYCLER_HUGE) {
         direct_grow_tails(store, slab->used == 0 ? slab->blob->len : 0);
     }
-    if (batches.len >= ALIGN_FROM * store->config.direct_bytes) {
+    if (batches.len >= 4 * store->config.direct_bytes) { /* worth a block that saves a copy */
         at = direct_align(log, slab, front);
     } else {
         at = (uint32_t)round_up(slab->used, JOURNAL_ALIGN);
@@ -265,10 +264,12 @@ struct journal_position direct_put(struct log *log, struct bytes batches, bool a
 bool direct_resume(struct store *store)
 {
     struct direct_writes *direct = &store->direct;
-    bool resumes = direct->yielded && direct->draining_since_ns == 0 &&
-                   !timer_is_set(&direct->timeout) && !direct_is_congested(store, true);
-    direct->yielded &= !resumes;
-    return resumes;
+    bool is_free =
+        direct->yielded && direct->draining_since_ns == 0 && !direct_is_congested(store, true);
+    bool is_covered = direct->awaits_checkpoint && !timer_is_set(&direct->timeout);
+    direct->yielded &= !is_free;
+    direct->awaits_checkpoint &= !is_covered;
+    return is_free || is_covered;
 }
 
 /* ---- records ----------------------------------------------------------------------------------*/
@@ -306,9 +307,10 @@ void direct_fall_back(struct log *log)
     }
 }
 
-void direct_fall_back_if_small(struct log *log)
+void direct_reconsider(struct log *log)
 {
-    if (log->tail.unrecorded_bytes < max_u64(log->store->config.direct_bytes, FILE_BLOCK)) {
+    if (log->tail.unrecorded_bytes < max_u64(log->store->config.direct_bytes, FILE_BLOCK) ||
+        !direct_pays(log, 0)) {
         direct_fall_back(log);
     }
 }
@@ -341,9 +343,7 @@ bool direct_drain(struct store *store)
         direct->draining_since_ns = now;
         direct->pending_bytes = all;
     }
-    bool much = min_u64(direct->pending_bytes, all) > (store_is_alone(store) ? FALL_BACK_MAX : 0);
-    if (much &&
-        now < direct->draining_since_ns + (store_is_alone(store) ? DRAIN_NS : DRAIN_MAX_NS)) {
+    if (min_u64(direct->pending_bytes, all) > 0 && now < direct->draining_since_ns + DRAIN_NS) {
         return false;
     }
     list_each (link, &store->checkpoints.base.active) {
@@ -352,6 +352,12 @@ bool direct_drain(struct store *store)
     direct->bytes = direct->draining_since_ns = 0;
     store_defer_work(store);
     return true;
+}
+
+void direct_checkpoint_ended(struct store *store)
+{
+    timer_cancel(&store->direct.timeout);
+    store->direct.has_waited = false;
 }
 
 static void direct_wait_expired(struct timer *timer)

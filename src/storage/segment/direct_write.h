@@ -18,27 +18,33 @@ struct direct_writes {
     uint64_t bytes; /* written directly since the last checkpoint began; recovery rereads them */
     uint64_t draining_since_ns; /* a checkpoint waits for appends without a record; 0: none does */
     uint64_t pending_bytes;     /* of those appends */
-    /* while set, large appends wait for a checkpoint that covers their segment */
-    struct timer timeout;
+
+    struct timer timeout;   /* while set, large appends wait for a checkpoint of their segment */
+    bool has_waited;        /* that timer was set since the last checkpoint ended */
+    bool awaits_checkpoint; /* an append waits for that, and for direct_resume() */
+
+    bool yielded;       /* an append has yielded for another reason */
+    uint64_t overtaken; /* bytes of small appends meanwhile, less those of large appends */
+
+    uint64_t overloaded_ns, overloaded_until_ns; /* see direct_journal_wrote() */
+
     struct job grow;     /* touches the pages of `growth` */
     uint8_t *growth;     /* the next slab of the extension; NULL: the job is not running */
     uint64_t owed;       /* bytes of direct appends by which the tails have yet to grow */
     struct timer shrink; /* takes back the extension of the tails when direct appends have ended */
-    bool yielded;        /* an append has yielded, and waits for direct_resume() */
-    uint64_t overtaken;  /* bytes of small appends meanwhile, less those of large appends */
-    uint64_t in_flight;  /* recent peak of bytes that were not durable, of all logs */
 };
 
 void direct_init(struct store *store);
 
-/* Returns true if an append of `len` bytes should be retried later, because it or earlier appends
- * would have to be journalled, and small appends would wait behind them or find no room. A follower
- * has to fetch the batches again, so it yields only where a segment begins. */
-bool direct_must_yield(struct log *log, uint64_t len, bool as_leader);
+/* Returns true if an append of `len` bytes should be retried after direct_resume(), because it or
+ * earlier appends would be journalled, and small appends would wait behind them or find no room. */
+bool direct_must_yield(struct log *log, uint64_t len);
 
-/* Counts an admitted append, so that small appends cannot overtake large appends without limit.
- * A follower's large appends do not count, because they never yield to congestion. */
-void direct_count_append(struct store *store, uint64_t len, bool as_leader);
+/* Counts an admitted append, so that small appends cannot overtake large appends without limit. */
+void direct_count_append(struct store *store, uint64_t len);
+
+/* A journal write with batches has taken `ns`, and still counts as in flight. */
+void direct_journal_wrote(struct store *store, uint64_t ns);
 
 /* Returns true if an append of `len` bytes is to be written directly. After a direct append the
  * following ones are direct too, until all have their records. */
@@ -53,8 +59,9 @@ struct journal_position direct_put(struct log *log, struct bytes batches, bool a
  * them becomes an ordinary segment write. */
 void direct_fall_back(struct log *log);
 
-/* The same, if they are too short to be worth a write of their own. */
-void direct_fall_back_if_small(struct log *log);
+/* The same, if a direct write no longer pays. Otherwise one pause of the disk would keep a steady
+ * load direct, because some append always arrives during a write. */
+void direct_reconsider(struct log *log);
 
 /* Journals the record for the entries up to `until`, which are durable at `run` except for `rest`.
  * Does nothing if they were journalled or truncated meanwhile. */
@@ -65,9 +72,11 @@ void direct_record(struct log *log, uint64_t until, const struct journal_run *ru
 bool direct_needs_checkpoint(const struct store *store);
 
 /* Call before a checkpoint begins. Gives every entry a record and returns true; or returns false if
- * there are so many that they should be written directly first. Until then a leader's large appends
- * yield. */
+ * some should be written directly first. Until then large appends yield. */
 bool direct_drain(struct store *store);
+
+/* Lets the appends proceed that waited for a checkpoint. */
+void direct_checkpoint_ended(struct store *store);
 
 /* Returns true, once, when appends that had to yield may be retried. */
 bool direct_resume(struct store *store);

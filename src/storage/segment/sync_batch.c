@@ -1,23 +1,13 @@
 /* Sync batches: the syncs begin when the last file is written. */
 #include "sync_batch.h"
 
-#include <chronik/io/timer.h>
 #include <errno.h>
 
-#define LINGER_NS     (2 * NS_PER_MS)
-#define LINGER_MAX_NS (20 * NS_PER_MS)
-
 void sync_batch_init(struct sync_batch *batch, struct loop *loop,
-                     void (*wrote)(struct sync_batch *batch, uint64_t bytes, uint64_t ns),
                      void (*ended)(struct sync_batch *batch))
 {
-    *batch = (struct sync_batch){ .loop = loop, .wrote = wrote, .ended = ended };
+    *batch = (struct sync_batch){ .loop = loop, .ended = ended };
     list_init(&batch->written);
-}
-
-uint64_t sync_batch_linger_until(const struct sync_batch *batch)
-{
-    return batch->ended_ns + min_u64(max_u64(batch->took_ns / 4, LINGER_NS), LINGER_MAX_NS);
 }
 
 static void sync_batch_finish(struct sync_batch_write *write, int error)
@@ -25,8 +15,6 @@ static void sync_batch_finish(struct sync_batch_write *write, int error)
     struct sync_batch *batch = write->batch;
     write->done(write, error);
     if (!sync_batch_is_busy(batch)) {
-        batch->ended_ns = loop_now_ns(batch->loop);
-        batch->took_ns = loop_clock_ns(batch->loop) - batch->began_ns;
         batch->ended(batch);
     }
 }
@@ -40,8 +28,6 @@ static void sync_batch_synced(struct disk_request *req, int64_t result)
 
 static void sync_batch_wrote(struct sync_batch *batch)
 {
-    batch->wrote(batch, batch->bytes, loop_clock_ns(batch->loop) - batch->began_ns);
-    batch->bytes = 0;
     for (struct list *link; (link = list_pop_front(&batch->written)) != NULL;) {
         struct sync_batch_write *write = container_of(link, struct sync_batch_write, link);
         batch->n_syncing++;
@@ -73,10 +59,7 @@ void sync_batch_add(struct sync_batch *batch, struct sync_batch_write *write, st
     write->file = file;
     write->alone = alone;
     write->done = done;
-    if (batch->n_writing++ == 0) {
-        batch->began_ns = loop_clock_ns(batch->loop);
-    }
-    batch->bytes += piece->iov_len;
+    batch->n_writing++;
     (alone ? disk_write_durably : disk_write_past_cache)(batch->loop, &write->req, file, piece, at,
                                                          step, sync_batch_written);
 }

@@ -8,12 +8,8 @@
 
 struct sync_batch {
     struct loop *loop;
-    struct list written;           /* of struct sync_batch_write, not synced yet */
-    unsigned n_writing, n_syncing; /* files */
-    uint64_t bytes, began_ns;      /* since the last moment without a write in flight */
-    uint64_t took_ns, ended_ns;    /* duration and end of the last batch */
-    /* all files are written */
-    void (*wrote)(struct sync_batch *batch, uint64_t bytes, uint64_t ns);
+    struct list written;                     /* of struct sync_batch_write, not synced yet */
+    unsigned n_writing, n_syncing;           /* files */
     void (*ended)(struct sync_batch *batch); /* all files are synced */
 };
 
@@ -28,17 +24,12 @@ struct sync_batch_write {
 };
 
 void sync_batch_init(struct sync_batch *batch, struct loop *loop,
-                     void (*wrote)(struct sync_batch *batch, uint64_t bytes, uint64_t ns),
                      void (*ended)(struct sync_batch *batch));
 
 static inline bool sync_batch_is_busy(const struct sync_batch *batch)
 {
     return batch->n_writing + batch->n_syncing > 0;
 }
-
-/* Returns the time by which clients answered by the last batch should have sent more. The next
- * batch is larger if it waits until then. */
-uint64_t sync_batch_linger_until(const struct sync_batch *batch);
 
 /* As disk_write_durably(). `alone`: no other file will be synced with this one. A failed sync gives
  * -EIO whatever its cause, since it must not be retried. */

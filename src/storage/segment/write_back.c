@@ -1,18 +1,15 @@
 /* The pace of write-back. write_queue.c chooses the logs, and writer.c writes them. */
 #include "storage/internal.h"
 
-enum {
-    WINDOW_PIECES_FLUSH = 2, /* while a checkpoint waits */
-    WINDOW_PIECES_MAX = 16,
-};
+enum { WINDOW_PIECES_MAX = 16 };
 
-/* Logs take turns, so an allowance of half a piece for each log gives the oldest log a piece. */
+/* Logs take turns, so an allowance of two pieces for each log gives the oldest log four pieces. */
 static uint64_t write_back_excess(const struct store *store)
 {
     const struct slabs *slabs = &store->slabs;
     uint64_t backlog = slabs->unwritten_bytes - slabs->unrecorded_bytes;
-    uint64_t allowance = (store->writer.n_active + 1) * store->config.write_back_bytes / 2;
-    allowance = min_u64(allowance, slabs->budget / 3) + store->writer.back.in_flight;
+    uint64_t allowance = (store->writer.n_active + 1) * 2 * store->config.write_back_bytes;
+    allowance = min_u64(allowance, slabs->budget / 4) + store->writer.back.in_flight;
     return backlog - min_u64(backlog, allowance);
 }
 
@@ -24,9 +21,9 @@ bool write_back_is_behind(const struct store *store)
 uint64_t write_back_window(const struct store *store)
 {
     uint64_t piece = store->config.write_back_bytes, most = WINDOW_PIECES_MAX * piece;
-    bool is_awaited = store->space.want_room || store->state == STORE_CLOSING;
-    uint64_t least = store->writer.n_flushing > 0 ? WINDOW_PIECES_FLUSH * piece : piece;
-    return is_awaited ? most : min_u64(least + write_back_excess(store) / 4, most);
+    bool is_awaited =
+        store->space.want_room || store->direct.has_waited || store->state == STORE_CLOSING;
+    return is_awaited ? most : min_u64(piece + write_back_excess(store) / 4, most);
 }
 
 /* ---- dirty pages ------------------------------------------------------------------------------*/

@@ -1,12 +1,13 @@
 /* Write-back: the pace at which journalled bytes reach their segments on the disk.
  *
  * No client waits for this second copy, but journal writes wait behind it in the disk's queue. So
- * the store writes it back at the rate at which it arrives, in pieces of about `write_back_bytes`:
+ * the store writes it back at the rate at which it arrives. A piece is `write_back_bytes`, and a
+ * write has up to four pieces:
  *
  * - The backlog is the journalled bytes of all tails that are not in a segment. While it exceeds
  *   its allowance, the log that has waited longest is written.
- * - One piece is in flight at a time. This window grows with the excess, so a disk that cannot keep
- *   up slows the journal gradually.
+ * - A write starts when less than a piece is in flight. This window grows with the excess, so a disk
+ *   that cannot keep up slows the journal gradually.
  * - A write goes through the page cache to the disk. Only a write that is too short to be worth a
  *   disk operation leaves dirty pages, and the dirty bytes of the whole store are bounded.
  *

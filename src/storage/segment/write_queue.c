@@ -1,8 +1,7 @@
 /* The write queue: which logs are written to their segments, and when.
  *
- * Direct appends are written as soon as possible. They may have to wait (GATHERING): short runs for
- * the sync batch in flight (sync_batch.h), and long runs, beside small appends, for the
- * governor's bulk rate.
+ * Direct appends are written as soon as possible. Short runs wait for the sync batch in flight
+ * (GATHERING, sync_batch.h), which makes them longer.
  *
  * Other entries may wait in their tail for a while (AGING), so that writes are few and large. A log
  * is READY when they are old enough or long enough, when their slab is needed, or when a checkpoint
@@ -51,6 +50,15 @@ void writer_age(struct log *log)
     }
 }
 
+void writer_postpone(struct log *log)
+{
+    struct store *store = log->store;
+    writer_age(log);
+    if (log->flush_pending && !timer_is_set(&store->writer.retry)) {
+        timer_set_in(&store->writer.retry, store->config.write_age_ns / 10);
+    }
+}
+
 bool writer_has_unwritten(const struct log *log)
 {
     return log->tail.written < log->tail.end;
@@ -75,14 +83,6 @@ static void make_ready(struct list *logs)
     }
 }
 
-/* On a slow disk it pays to wait for the clients that the last sync batch has answered: the next
- * batch is larger then, and the file system writes less metadata. */
-static bool should_linger(const struct store *store, uint64_t now_ns)
-{
-    return store->governor.disk.is_slow && now_ns < sync_batch_linger_until(&store->writer.batch) &&
-           store->slabs.unrecorded_bytes < store->direct.in_flight / 4 * 3;
-}
-
 void writer_notify(struct log *log)
 {
     if (log->write_state == WRITE_NONE && writer_has_unwritten(log)) {
@@ -90,11 +90,6 @@ void writer_notify(struct log *log)
     }
     if (write_state_waits(log->write_state) && writer_has_direct(log)) {
         writer_move(log, WRITE_READY);
-    }
-    struct store *store = log->store;
-    if (timer_is_set(&store->writer.linger) && !should_linger(store, loop_now_ns(store->loop))) {
-        timer_cancel(&store->writer.linger);
-        make_ready(&store->writer.gathering);
     }
 }
 
@@ -189,40 +184,6 @@ static void aging_expired(struct timer *timer)
 
 /* ---- starting writes --------------------------------------------------------------------------*/
 
-void writer_await_rate(struct store *store)
-{
-    struct writer *writer = &store->writer;
-    if (!timer_is_set(&writer->due) &&
-        !governor_bulk_is_due(&store->governor, loop_now_ns(store->loop))) {
-        timer_set_at(&writer->due, store->governor.bulk.next_ns);
-    }
-}
-
-/* Returns true if the log's direct write has to wait. Short ones start together when the sync batch
- * in flight has ended, which makes them longer. Beside small appends, long writes obey the bulk
- * rate. */
-static bool has_to_gather(struct log *log, bool batch_is_busy)
-{
-    struct store *store = log->store;
-    uint64_t now = loop_now_ns(store->loop);
-    if (!writer_has_direct(log)) {
-        return false;
-    }
-    bool is_short = log->tail.unrecorded_bytes < store->config.sync_batch_bytes;
-    if (is_short && batch_is_busy) {
-        return true;
-    }
-    if (is_short && should_linger(store, now)) {
-        timer_set_at(&store->writer.linger, sync_batch_linger_until(&store->writer.batch));
-        return true;
-    }
-    if (store_is_alone(store) || is_short || governor_bulk_is_due(&store->governor, now)) {
-        return false;
-    }
-    writer_await_rate(store);
-    return true;
-}
-
 /* Returns the next log to be written, or NULL. `n_aging` limits the aging logs that are tried,
  * since a log that cannot be written returns to their list. */
 static struct log *writer_next(struct store *store, uint64_t *n_aging)
@@ -252,18 +213,21 @@ static void writer_submit(struct loop_task *task)
         if (log == NULL) {
             return;
         }
-        direct_fall_back_if_small(log);
+        if (writer_has_direct(log)) {
+            direct_reconsider(log);
+        }
         if (log->truncation != NULL) {
             writer_move(log, WRITE_NONE);
         } else if (log->write_state == WRITE_READY && !writer_has_direct(log)) {
             writer_move(log, WRITE_PACED);
-        } else if (has_to_gather(log, batch_is_busy)) {
+        } else if (batch_is_busy && writer_has_direct(log) &&
+                   log->tail.unrecorded_bytes < store->config.sync_batch_bytes) {
             writer_move(log, WRITE_GATHERING);
         } else if (writer_may_write(log) && !log->has_dir &&
                    (log_op_is_running(log) ||
                     log_ops_deleting(store, log->topic, log->partition))) {
             /* A restart is creating the directory, or a deleted log of this name still has it. */
-            writer_age(log);
+            writer_postpone(log);
         } else if (writer_may_write(log)) {
             writer_start(log, alone);
         } else {
@@ -273,36 +237,25 @@ static void writer_submit(struct loop_task *task)
     }
 }
 
-static void sync_batch_has_written(struct sync_batch *batch, uint64_t bytes, uint64_t ns)
-{
-    struct store *store = container_of(batch, struct store, writer.batch);
-    governor_large_wrote(&store->governor, bytes, ns, loop_now_ns(store->loop));
-}
-
 static void sync_batch_has_ended(struct sync_batch *batch)
 {
     make_ready(&container_of(batch, struct store, writer.batch)->writer.gathering);
 }
 
-static void bulk_has_come_due(struct timer *timer)
+static void writer_retry_flush(struct timer *timer)
 {
-    struct store *store = container_of(timer, struct store, writer.due);
-    make_ready(&store->writer.gathering);
-    store_defer_work(store);
-}
-
-static void linger_expired(struct timer *timer)
-{
-    make_ready(&container_of(timer, struct store, writer.linger)->writer.gathering);
+    list_each (link, &container_of(timer, struct writer, retry)->aging) {
+        struct log *log = container_of(link, struct log, write_link);
+        if (log->flush_pending) {
+            writer_move(log, WRITE_READY);
+        }
+    }
 }
 
 void writer_init(struct store *store)
 {
-    timer_init(&store->writer.linger, store->loop, linger_expired);
-    timer_init(&store->writer.due, store->loop, bulk_has_come_due);
     list_init(&store->writer.gathering);
-    sync_batch_init(&store->writer.batch, store->loop, sync_batch_has_written,
-                    sync_batch_has_ended);
+    sync_batch_init(&store->writer.batch, store->loop, sync_batch_has_ended);
     list_init(&store->writer.aging);
     list_init(&store->writer.ready);
     list_init(&store->writer.paced);
@@ -312,4 +265,5 @@ void writer_init(struct store *store)
     list_init(&store->writer.dirs_in_job);
     loop_task_init(&store->writer.submit, writer_submit);
     timer_init(&store->writer.timer, store->loop, aging_expired);
+    timer_init(&store->writer.retry, store->loop, writer_retry_flush);
 }

@@ -14,8 +14,6 @@
 
 #include <errno.h>
 
-enum { COPY_BYTES = 4 * 1024 * 1024 }; /* longer entries are written straight from their slab */
-
 /* One write of one log. */
 struct writing {
     struct list link; /* in writer.writing */
@@ -45,12 +43,6 @@ struct writing {
     int error;
 };
 
-/* Returns true for a direct write that is too long for a sync batch. */
-static bool writing_is_bulk(const struct writing *w)
-{
-    return w->direct_until > 0 && w->data.iov_len >= w->log->store->config.sync_batch_bytes;
-}
-
 /* ---- the end of a write -----------------------------------------------------------------------*/
 
 static void end_writing(struct writing *w)
@@ -58,11 +50,9 @@ static void end_writing(struct writing *w)
     struct log *log = w->log;
     struct store *store = log->store;
 
-    governor_end(&store->governor, IO_SEGMENT_WRITES, w->charged, loop_now_ns(store->loop));
+    governor_end(&store->governor, IO_SEGMENT_WRITES, w->charged);
     if (w->direct_until == 0) {
         write_back_end(store, w->charged, w->through);
-    } else if (writing_is_bulk(w)) {
-        governor_bulk_end(&store->governor, loop_now_ns(store->loop));
     }
     list_remove(&w->link);
     blob_unref(w->blob);
@@ -89,7 +79,7 @@ static void writer_failed(struct writing *w, int error)
     } else if (file_error_is_full(error) && store->state == STORE_OPEN) {
         writer_move(log, WRITE_STUCK);
     } else if ((error == -EMFILE || error == -ENFILE) || error == -EBUSY) {
-        writer_age(log);
+        writer_postpone(log);
     } else {
         store_fail(store, error, "write a segment");
     }
@@ -103,7 +93,6 @@ static void account(struct writing *w)
     struct store *store = log->store;
     struct tail *tail = &log->tail;
 
-    governor_count(&store->governor, 0, w->data.iov_len, loop_now_ns(store->loop));
     store->stats.segment_writes++;
     store->stats.segment_bytes += w->data.iov_len;
     if (!w->segment->removed) {
@@ -136,7 +125,7 @@ static void writer_done(struct writing *w, int64_t result)
     if (result == 0 && !store_offline(store)) {
         if (w->direct_until > 0) {
             direct_record(log, w->direct_until, &w->run, w->rest);
-            direct_fall_back_if_small(log);
+            direct_reconsider(log);
         }
         account(w);
     }
@@ -186,14 +175,14 @@ static void writer_write_entries(struct writing *w)
         return;
     }
     size_t step = governor_write_step(&store->governor, loop_now_ns(store->loop));
-    if (w->direct_until > 0 && !writing_is_bulk(w)) {
+    if (w->direct_until > 0 && w->data.iov_len < store->config.sync_batch_bytes) {
         sync_batch_add(&store->writer.batch, &w->part, files_of(w->segment), &w->data, w->at, step,
                        w->alone, writer_wrote_part);
     } else if (w->direct_until > 0) {
         disk_write_durably(store->loop, &w->req, files_of(w->segment), &w->data, w->at, step,
                            writer_wrote);
     } else if (w->through) {
-        disk_write_through(store->loop, &w->req, files_of(w->segment), &w->data, w->at,
+        disk_write_through(store->loop, &w->req, files_of(w->segment), &w->data, w->at, step,
                            writer_wrote);
     } else {
         disk_write(store->loop, &w->req, files_of(w->segment), &w->data, 1, w->at, writer_wrote);
@@ -331,10 +320,7 @@ static void writer_choose(struct writing *w)
 
     w->segment = segment_ref(segment);
     w->at = segment->written + tail->partial_len;
-    uint64_t most = store_is_alone(log->store) ? DIRECT_MAX : WRITE_BYTES;
-    if (!writer_has_direct(log)) {
-        most = min_u64(WRITE_BYTES, 2 * write_back_window(log->store) + FILE_BLOCK);
-    }
+    uint64_t most = writer_has_direct(log) && store_is_alone(log->store) ? DIRECT_MAX : WRITE_BYTES;
     most -= w->at % FILE_BLOCK;
     uint64_t direct = 0;
     for (w->until = tail->written; w->until < tail->end; w->until++) {
@@ -422,7 +408,7 @@ static void gather(struct writing *w)
         w->rest = bytes_of(end - rest, rest);
         w->data.iov_len -= rest;
         check((w->at + w->data.iov_len) % FILE_BLOCK == 0); /* P3 */
-    } else if (first->len > COPY_BYTES) {
+    } else if (first->len > DIRECT_MAX) {                   /* too long to copy */
         w->blob = blob_ref(first->slab->blob);
         w->data.iov_base = entry_data(first) + tail->partial_len;
     } else {
@@ -447,8 +433,6 @@ void writer_start(struct log *log, bool alone)
     w->charged = w->data.iov_len;
     if (w->direct_until == 0) {
         w->through = write_back_begin(store, w->segment, w->charged);
-    } else if (writing_is_bulk(w)) {
-        governor_bulk_begin(&store->governor, w->charged, loop_now_ns(store->loop));
     }
     governor_begin(&store->governor, IO_SEGMENT_WRITES, w->charged);
     if (log->has_dir) {

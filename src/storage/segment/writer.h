@@ -20,7 +20,7 @@ enum write_state {
     WRITE_NONE,      /* there are none */
     WRITE_AGING,     /* they may wait */
     WRITE_READY,     /* to be written as soon as possible */
-    WRITE_GATHERING, /* the same, after the sync batch in flight or at the bulk rate */
+    WRITE_GATHERING, /* the same, after the sync batch in flight */
     WRITE_PACED,     /* the same, when the window of write-back has room */
     WRITE_BUSY,      /* a write is in flight */
     WRITE_STUCK,     /* a write failed for lack of space; it will be repeated */
@@ -38,15 +38,11 @@ struct writer {
     struct list dirs_waiting, dirs_in_job; /* of struct writing */
     unsigned n_flushing;                   /* logs with `flush_pending` */
     struct sync_batch batch;               /* of short direct writes */
-    struct timer linger; /* set while the next sync batch waits for more appends */
-    struct timer due;    /* set while direct writes wait for the bulk rate */
-    bool held;           /* start no write: the store has failed */
+    bool held;                             /* start no write: the store has failed */
     struct loop_task submit;
-    struct timer timer;
+    struct timer timer; /* for the oldest aging log */
+    struct timer retry; /* for postponed logs that a checkpoint waits for */
 };
-
-/* Arms the timer that resumes direct writes and yielded appends when the bulk rate allows them. */
-void writer_await_rate(struct store *store);
 
 /* Call when the log may have new unwritten entries. */
 void writer_notify(struct log *log);
@@ -84,6 +80,9 @@ bool writer_may_write(const struct log *log);
 /* writer_move() sets the log's state; writer_age() sets it to WRITE_AGING, with a new deadline. */
 void writer_move(struct log *log, enum write_state state);
 void writer_age(struct log *log);
+
+/* The log cannot be written now. It ages again, but only briefly if a checkpoint waits for it. */
+void writer_postpone(struct log *log);
 
 /* Starts a write. `alone`: no other log is written at the same time. */
 void writer_start(struct log *log, bool alone);

@@ -68,8 +68,9 @@ static bool grace_lacks_room(const struct store *store, uint64_t wanted_bytes)
     return dir_space(store->path, &space) == 0 && grace_disk_lacks(&space, wanted_bytes);
 }
 
-/* Returns true if the directory is gone. A full disk may have no room for another name. */
-static bool grace_remove_dir(const struct store *store, const char *path)
+/* Returns true if the directory is gone. A full disk may have no room for another name. With
+ * `ret_renamed`, a renamed directory is left to the caller, who gets its path. */
+static bool grace_remove_dir(const struct store *store, const char *path, char **ret_renamed)
 {
     const struct log_dir_name name = { .topic = text_of("kept"), .state = LOG_DIR_DELETE };
     char to_name[LOG_DIR_NAME_SIZE];
@@ -78,7 +79,10 @@ static bool grace_remove_dir(const struct store *store, const char *path)
     check(log_dir_format(&name, &unique, to_name));
     char *to_path = store_file_path(store, to_name);
     int error = file_rename(path, to_path);
-    if (error == 0 && dir_sync(store->path) == 0) {
+    bool is_renamed = error == 0 && dir_sync(store->path) == 0;
+    if (is_renamed && ret_renamed != NULL) {
+        *ret_renamed = mem_strdup(to_path);
+    } else if (is_renamed) {
         dir_remove_all(to_path);
     } else if (file_error_is_full(error)) {
         error = dir_remove_all(path);
@@ -95,7 +99,7 @@ void grace_free_space(const struct store *store, uint64_t wanted_bytes)
     }
     for (size_t i = 0; i < list.n && grace_lacks_room(store, wanted_bytes); i++) {
         if (list.by_age[i]->terms.since_ms > 0) {
-            grace_remove_dir(store, list.by_age[i]->path);
+            grace_remove_dir(store, list.by_age[i]->path, NULL);
         }
     }
     stray_list_release(&list);
@@ -108,7 +112,11 @@ struct grace_job {
     struct store *store;
     uint64_t wanted_bytes; /* the job ends once so much is free; 0: all its directories are due */
     size_t n, n_removed;
-    char *paths[GRACE_BATCH];
+    struct grace_dir {
+        char *path;
+        bool is_large; /* unless its space is wanted, it is freed in steps (reclaim.h) */
+        char *renamed; /* for that; or NULL */
+    } dirs[GRACE_BATCH];
 };
 
 static void grace_job_run(struct job *job)
@@ -118,7 +126,9 @@ static void grace_job_run(struct job *job)
         if (g->wanted_bytes > 0 && !grace_lacks_room(g->store, g->wanted_bytes)) {
             break;
         }
-        g->n_removed += grace_remove_dir(g->store, g->paths[i]);
+        struct grace_dir *dir = &g->dirs[i];
+        bool lingers = dir->is_large && g->wanted_bytes == 0;
+        g->n_removed += grace_remove_dir(g->store, dir->path, lingers ? &dir->renamed : NULL);
     }
 }
 
@@ -134,7 +144,10 @@ static void grace_job_done(struct job *job)
         room_return(store, 0); /* measures the free space */
     }
     for (size_t i = 0; i < g->n; i++) {
-        free(g->paths[i]);
+        if (g->dirs[i].renamed != NULL) {
+            remove_directory(store, g->dirs[i].renamed);
+        }
+        free(g->dirs[i].path);
     }
     free(g);
     store_job_end(store);
@@ -148,7 +161,10 @@ static void grace_job_add(struct store *store, const struct stray_dir *dir)
         grace->job = mem_zalloc(sizeof *grace->job);
         grace->job->store = store;
     }
-    grace->job->paths[grace->job->n++] = mem_strdup(dir->path);
+    grace->job->dirs[grace->job->n++] = (struct grace_dir){
+        .path = mem_strdup(dir->path),
+        .is_large = dir->bytes > reclaim_threshold(store),
+    };
 }
 
 static void grace_job_start(struct store *store, uint64_t wanted_bytes)
@@ -202,6 +218,10 @@ void grace_make_room(struct store *store, const struct disk_space *space)
     bool is_short = grace_disk_lacks(space, wanted_bytes);
     bool has_failed = !list_empty(&store->writer.stuck) || journal_is_stuck(store->journal) ||
                       grace->checkpoint_failed;
+    if ((is_short || has_failed) &&
+        (store->reclaim.n_files > 0 || store->removals.running != NULL)) {
+        return; /* the space that is being freed may be enough */
+    }
     grace->checkpoint_failed = false;
     if (grace->policy == NULL || grace->job != NULL || !store_takes_changes(store)) {
         return;

@@ -30,6 +30,7 @@ void log_op_job_prepare_replace(struct log_op_job *job, const struct log *log,
                                 struct segment *const *gone, uint32_t n_gone)
 {
     job->kind = LOG_OP_REPLACE;
+    job->threshold = reclaim_threshold(log->store);
     job->dir = log_dir_path(log);
     job->snapshot = log->snapshot;
     job->snapshot_before = log->snapshot_before;
@@ -168,6 +169,14 @@ static int op_remove_file(const char *dir, enum log_file_kind kind, int64_t offs
     int error = file_remove(path);
     free(path);
     return error == -ENOENT ? 0 : error;
+}
+
+struct doomed_file *segment_file_doom(const char *dir, int64_t base, uint64_t threshold)
+{
+    char *path = log_file_in(dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, base);
+    struct doomed_file *doomed = reclaim_open(dir, path, threshold);
+    free(path);
+    return doomed;
 }
 
 int segment_files_remove(const char *dir, int64_t base, bool keep_snapshot)
@@ -311,6 +320,9 @@ int segment_file_replace(const char *dir, int64_t base)
 
 static int replace_files(struct log_op_job *job)
 {
+    for (size_t i = 0; i < min_u64(job->n_gone, countof(job->doomed)); i++) {
+        job->doomed[i] = segment_file_doom(job->dir, job->gone[i], job->threshold);
+    }
     int error = segment_file_replace(job->dir, job->gone[0]);
     for (size_t i = 1; i < job->n_gone && error == 0; i++) {
         int64_t base = job->gone[i];

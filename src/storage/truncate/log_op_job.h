@@ -42,6 +42,8 @@ struct log_op_job {
     struct producers *producers;
 
     /* replacement: the file of the first of `gone` is replaced, the others are removed */
+    uint64_t threshold;            /* in: see reclaim_threshold() */
+    struct doomed_file *doomed[8]; /* out: the large files among the first of `gone` */
 
     /* restart at `offset`; `to_dir` is for a directory that is in the way, `has_dir` is out */
     struct uuid topic_id;
@@ -83,6 +85,9 @@ void log_op_job_release(struct log_op_job *job);
 /* Durably renames a compacted segment's .swap file, unless that was done already, and removes the
  * .txnindex, since the segment has no aborted records. */
 int segment_file_replace(const char *dir, int64_t base);
+
+/* Applies reclaim_open() to a segment's file. */
+struct doomed_file *segment_file_doom(const char *dir, int64_t base, uint64_t threshold);
 
 /* Removes a segment's files: the segment, its indexes and, unless `keep_snapshot`, its producer
  * snapshot. Missing files are no error. */

@@ -162,6 +162,9 @@ static void log_op_job_done(struct job *job)
     op->running = false;
     store_job_end(store);
     log_touch(log);
+    for (size_t i = 0; i < countof(op->job.doomed); i++) {
+        reclaim_add(store, op->job.doomed[i]);
+    }
     if (op->job.damaged) {
         log_set_damage(log,
                        mem_strdup("a segment does not verify where the log was to be truncated"));

@@ -39,6 +39,9 @@ void removals_make_room(struct store *store);
 /* Makes the removals of the log's segments due. Returns true if there are any. */
 bool removals_hasten(const struct log *log);
 
+/* Has the waiting removals examined again. */
+void removals_changed(struct store *store);
+
 /* Starts the next removal that is due. */
 void removals_work(struct store *store);
 

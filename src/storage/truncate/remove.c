@@ -3,7 +3,9 @@
  * One job at a time removes what is due: the files of one segment, or a renamed directory with all
  * that is in it. Removals wait for file.delete.delay.ms, or until the disk is full. A checkpoint
  * lists the segments that still wait, and directories are recognised by their names. So the next
- * start removes both at once, including those whose removal failed. */
+ * start removes both at once, including those whose removal failed.
+ *
+ * Large segments are freed in steps (reclaim.h). A directory loses them one after the other. */
 #include "storage/internal.h"
 
 #include "log_op_job.h"
@@ -17,6 +19,9 @@ struct removal {
     bool keep_snapshot; /* the checkpoint relies on it */
     char *path;         /* the log's directory, or the one to be removed */
     uint64_t due_ns;
+    uint64_t threshold;         /* see reclaim_threshold() */
+    struct doomed_file *doomed; /* that the running job has removed; or NULL */
+    bool goes_on;               /* the directory has lost a large segment, and may have more */
 };
 
 static void remove_release(struct removal *removal)
@@ -29,18 +34,45 @@ static void remove_release(struct removal *removal)
     free(removal);
 }
 
-static void removals_changed(struct store *store)
+void removals_changed(struct store *store)
 {
     store->removals.changed = true;
     store_defer_work(store);
+}
+
+/* Removes the directory's segments up to the first large segment. Returns true if there is one. */
+static bool remove_large_segment(struct removal *removal)
+{
+    struct dir_entry *entries;
+    size_t n;
+    int error = 0;
+    if (removal->threshold == UINT64_MAX || path_is_link(removal->path) ||
+        dir_list(removal->path, &entries, &n) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < n && removal->doomed == NULL; i++) {
+        struct log_file_name name;
+        if (log_file_parse(text_of(entries[i].name), &name) && name.kind == LOG_FILE_SEGMENT) {
+            char *path = mem_sprintf("%s/%s", removal->path, entries[i].name);
+            removal->doomed = reclaim_open(removal->path, path, removal->threshold);
+            error = file_remove(path);
+            free(path);
+        }
+    }
+    dir_list_free(entries, n);
+    return removal->doomed != NULL && error == 0;
 }
 
 static void remove_run(struct job *job)
 {
     struct removal *removal = container_of(job, struct removal, job);
     if (removal->log != NULL) {
+        removal->doomed = segment_file_doom(removal->path, removal->base, removal->threshold);
         segment_files_remove(removal->path, removal->base, removal->keep_snapshot);
-    } else {
+        return;
+    }
+    removal->goes_on = remove_large_segment(removal);
+    if (!removal->goes_on) {
         dir_remove_all(removal->path);
     }
 }
@@ -50,7 +82,11 @@ static void remove_done(struct job *job)
     struct removal *removal = container_of(job, struct removal, job);
     struct store *store = removal->store;
     store->removals.running = NULL;
-    remove_release(removal);
+    reclaim_add(store, removal->doomed);
+    removal->doomed = NULL;
+    if (!removal->goes_on) {
+        remove_release(removal);
+    }
     store_job_end(store);
     removals_changed(store);
 }
@@ -100,8 +136,12 @@ void removals_work(struct store *store)
                 store_defer_work(store); /* it waits for this removal */
             }
             remove_release(removal);
+        } else if (log == NULL && store->reclaim.n_files > 0 &&
+                   reclaim_threshold(store) != UINT64_MAX) {
+            continue; /* its last segment is being freed, or its segments could fill the queue */
         } else if (store->removals.force ? log != NULL : removal->due_ns <= now) {
             removal->keep_snapshot = log != NULL && log_needs_snapshot(log, removal->base);
+            removal->threshold = reclaim_threshold(store);
             store->removals.running = removal;
             store_job_start(store, &removal->job, remove_run, remove_done);
             return;

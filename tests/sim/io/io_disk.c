@@ -332,8 +332,9 @@ void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
 }
 
 void disk_write_through(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, disk_done *done)
+                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
 {
+    check(step % FILE_BLOCK == 0);
     start_write(loop, req, file, piece, 1, at, false, done);
     req->op->through = true;
 }

@@ -255,6 +255,17 @@ int file_truncate(struct file *file, uint64_t len)
     return err;
 }
 
+bool file_is_abandoned(const struct file *file)
+{
+    return !file->inode->linked && file->inode->opens == 1;
+}
+
+bool path_is_link(const char *path)
+{
+    const char *linked_dir = world->running->drive.linked_dir;
+    return linked_dir != NULL && strcmp(path, linked_dir) == 0;
+}
+
 int file_allocate(struct file *file, uint64_t len)
 {
     return file_truncate(file, len); /* no file has holes here */

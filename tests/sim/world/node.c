@@ -38,6 +38,7 @@ static void make_more_happen(const struct node *node)
         if (node->direct_bytes > 0) {
             store->config.direct_bytes = node->direct_bytes;
             store->config.write_back_bytes = KIB(16);
+            store->config.write_age_ns = 500 * NS_PER_MS;
         }
     }
     if (meta != NULL && meta->state == META_OPENING && node->raft_entries > 0) {

@@ -11,13 +11,15 @@ chronik_test(storage/sync_batch_test USES chronik_storage)
 add_library(storage_fixture STATIC dump_fixture.c store_fixture.c)
 target_link_libraries(storage_fixture PUBLIC chronik_storage test_cases)
 foreach(test adopt append base clean depth truncate discard dump find journal model direct_write
-        read numbers prepend remote removal retain scrub snapshots space store strays txns
-        write_back)
+        read numbers prepend reclaim remote removal retain scrub snapshots space store strays
+        txns write_back)
   chronik_test(storage/${test}_test USES storage_fixture)
 endforeach()
 target_link_options(storage-depth_test PRIVATE -Wl,--wrap=disk_write,--wrap=file_is_direct)
 target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
+target_link_options(storage-reclaim_test PRIVATE
+                    -Wl,--wrap=file_truncate,--wrap=dir_sync,--wrap=file_remove)
 target_link_options(storage-snapshots_test PRIVATE -Wl,--wrap=file_replace)
 target_link_options(storage-space_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_write_at)
 chronik_test(storage/limits_test USES storage_fixture)

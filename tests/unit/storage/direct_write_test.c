@@ -92,19 +92,28 @@ static uint64_t append_some(struct fixture *fx, uint64_t *first)
     return fx->store->stats.direct_bytes - before;
 }
 
-static void a_slow_disk_is_spared_the_second_copy_sooner(void **state)
+/* A journal write returns after a second, with much in flight. `ago_ns`: since the last verdict has
+ * ended. Returns the length of the new verdict. */
+static uint64_t overload(struct fixture *fx, uint64_t ago_ns)
+{
+    struct store *store = fx->store;
+    store->direct.overloaded_until_ns = loop_now_ns(fx->loop) - ago_ns;
+    store->journal->queued += MIB(1);
+    direct_journal_wrote(store, NS_PER_S);
+    store->journal->queued -= MIB(1);
+    return store->direct.overloaded_ns;
+}
+
+static void an_overloaded_disk_is_spared_the_second_copy(void **state)
 {
     struct fixture *fx = *state;
     uint64_t first = 1;
     fx->config.direct_writes = true;
     begin_log(fx);
     assert_int_equal(append_some(fx, &first), 0);
-    governor_large_wrote(&fx->store->governor, MIB(50), NS_PER_S, loop_now_ns(fx->loop));
+    fx->store->direct.overloaded_until_ns = UINT64_MAX;
     assert_true(append_some(fx, &first) > ROUNDS / 2 * 5 * (uint64_t)LEN);
-    governor_large_wrote(&fx->store->governor, MIB(1000), NS_PER_S, loop_now_ns(fx->loop));
-    assert_true(append_some(fx, &first) > 0);   /* it may have had credit */
-    fx->store->governor.disk.below_fast_ns = 0; /* but not for so long */
-    governor_large_wrote(&fx->store->governor, MIB(1000), NS_PER_S, loop_now_ns(fx->loop));
+    fx->store->direct.overloaded_until_ns = 0;
     assert_int_equal(append_some(fx, &first), 0);
     fixture_crash(fx);
     fixture_open(fx);
@@ -112,52 +121,41 @@ static void a_slow_disk_is_spared_the_second_copy_sooner(void **state)
     fixture_close(fx);
 }
 
-/* A short write on a slow disk waits for the clients of the last sync batch, which have left. */
-static void a_lingering_write_begins_without_further_appends(void **state)
+static void only_an_overload_that_returns_at_once_has_a_lasting_effect(void **state)
 {
     struct fixture *fx = *state;
-    fx->config.direct_writes = true;
     begin_log(fx);
-    fx->store->config.sync_batch_bytes = MIB(1);
-    fx->store->governor.disk.is_slow = true;
-    fx->store->direct.in_flight = MIB(64);
-    assert_int_equal(fixture_append(fx, fx->log, 1, RECORDS, LEN), 0);
-    fx->store->writer.batch.ended_ns = loop_now_ns(fx->loop) + 500 * NS_PER_MS;
-    fixture_run_ms(fx, 600);
-    assert_false(timer_is_set(&fx->store->writer.linger));
-    fixture_run_durable(fx, fx->log);
-    assert_true(fx->store->stats.direct_bytes > 0);
-    fixture_close(fx);
-}
-
-static void beside_small_ones_large_appends_wait_until_they_are_due(void **state)
-{
-    struct fixture *fx = *state;
-    fx->config.direct_writes = true;
-    begin_log(fx);
-    fx->store->config.sync_batch_bytes = KIB(64);
-    fx->store->governor.bulk.rate = MIB(1);
-    uint64_t due_ns = loop_now_ns(fx->loop) + 50 * NS_PER_MS;
-    fx->store->governor.bulk.next_ns = due_ns;
-    fx->store->governor.small.last_ns = due_ns; /* however slow this machine is */
-    assert_int_equal(fixture_append(fx, fx->log, 1, RECORDS, LEN), 0);
-    fixture_run_durable(fx, fx->log);
-    assert_true(loop_now_ns(fx->loop) >= due_ns);
-    assert_true(fx->store->stats.direct_bytes > 0);
-    fixture_close(fx);
-}
-
-/* A producer whose batches lie on both sides of `direct_bytes` must not throttle itself. */
-static void ordinary_batches_do_not_count_against_the_bulk_rate(void **state)
-{
-    struct fixture *fx = *state;
-    fx->config.direct_writes = true;
-    begin_log(fx);
-    for (unsigned i = 0; i < 30; i++) {
-        assert_int_equal(fixture_append(fx, fx->log, 1 + i, 1, i % 2 == 0 ? 3000 : 9000), 0);
+    direct_journal_wrote(fx->store, NS_PER_S); /* with nothing in flight */
+    assert_int_equal(fx->store->direct.overloaded_until_ns, 0);
+    uint64_t once_ns = overload(fx, 2 * NS_PER_S), last_ns = 0;
+    assert_in_range(once_ns, 1, 200 * NS_PER_MS);
+    assert_int_equal(overload(fx, 2 * NS_PER_S), once_ns);
+    for (unsigned i = 0; i < 10; i++) {
+        last_ns = overload(fx, 300 * NS_PER_MS);
     }
+    assert_in_range(last_ns, 4 * NS_PER_S, 10 * NS_PER_S);
+    assert_int_equal(overload(fx, 2 * NS_PER_S), once_ns);
+    fixture_close(fx);
+}
+
+/* Under a steady load, some append always queues behind a direct write. */
+static void queued_appends_return_to_the_journal_after_an_overload(void **state)
+{
+    struct fixture *fx = *state;
+    uint64_t first = 1;
+    fx->config.direct_writes = true;
+    begin_log(fx);
+    fx->store->direct.overloaded_until_ns = UINT64_MAX;
+    append_some(fx, &first);
+    assert_int_equal(fixture_append(fx, fx->log, first++, 1, LEN), 0);
+    fx->store->direct.overloaded_until_ns = 0;
+    uint64_t direct_bytes = fx->store->stats.direct_bytes;
+    assert_false(tail_is_recorded(&fx->log->tail));
     fixture_run_durable(fx, fx->log);
-    assert_int_equal(fx->store->governor.bulk.next_ns, 0);
+    assert_int_equal(fx->store->stats.direct_bytes, direct_bytes);
+    fixture_crash(fx);
+    fixture_open(fx);
+    fixture_expect(fx, fx->log, 0, 0, first);
     fixture_close(fx);
 }
 
@@ -174,7 +172,6 @@ static unsigned append_until_it_yields(struct fixture *fx, struct log *log, uint
         .batches = buf_bytes(&batch), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     unsigned n = 0;
-    fx->store->governor.small.last_ns = UINT64_MAX / 2; /* however slow this machine is */
     while (log_append(log, &append) == 0) {
         n++;
     }
@@ -245,17 +242,18 @@ static void small_appends_do_not_starve_large_appends(void **state)
     fixture_close(fx);
 }
 
-static void followers_do_not_use_up_the_share_of_large_appends(void **state)
+static void a_follower_yields_too_but_a_paced_copy_does_not(void **state)
 {
     struct fixture *fx = *state;
-    struct log *large = overtake_large_append(fx, 400);
-    struct buf batch = fixture_batch(fx, 0, 3 * RECORDS, LEN);
-    store_be64(batch.data, (uint64_t)log_end(fx->log));
+    struct log *large = overtake_large_append(fx, 0);
+    struct buf batch = fixture_batch(fx, 0, RECORDS, LEN);
+    store_be64(batch.data, (uint64_t)log_end(large));
     store_be32(batch.data + 12, 1); /* the leader epoch */
     struct log_append copy = { .batches = buf_bytes(&batch), .log_append_ms = -1 };
-    assert_int_equal(log_append(fx->log, &copy), 0);
+    assert_int_equal(log_append(large, &copy), -EAGAIN);
+    copy.is_paced = true;
+    assert_int_equal(log_append(large, &copy), 0);
     buf_release(&batch);
-    assert_in_range(append_until_it_yields(fx, large, 0), 1, 12);
     fixture_close(fx);
 }
 
@@ -299,28 +297,6 @@ static void large_appends_wait_for_a_checkpoint_and_small_ones_do_not(void **sta
     fixture_crash(fx);
     fixture_open(fx);
     fixture_expect(fx, fx->log, 0, 0, first + RECORDS);
-    fixture_close(fx);
-}
-
-/* Without small appends, the fallback delays none. */
-static void a_checkpoint_journals_a_few_direct_appends(void **state)
-{
-    struct fixture *fx = *state;
-    uint64_t first = 1;
-    fx->config.direct_writes = true;
-    begin_log(fx);
-    for (; first < 5 * RECORDS; first += RECORDS) {
-        assert_int_equal(fixture_append(fx, fx->log, first, RECORDS, LEN), 0);
-    }
-    assert_false(tail_is_recorded(&fx->log->tail));
-    fx->store->governor.small.last_ns = 0;
-    checkpoint_start(fx->store);
-    assert_non_null(fx->store->checkpoints.running);
-    assert_true(tail_is_recorded(&fx->log->tail));
-    fixture_run_durable(fx, fx->log);
-    fixture_crash(fx);
-    fixture_open(fx);
-    fixture_expect(fx, fx->log, 0, 0, first);
     fixture_close(fx);
 }
 
@@ -380,13 +356,12 @@ static void an_append_that_would_roll_waits_for_the_direct_writes(void **state)
     fx->config.direct_writes = true;
     begin_log(fx);
     log_configure(fx->log, &LOG_CONFIG_DEFAULT);
-    fx->store->governor.small.last_ns = UINT64_MAX / 2; /* however slow this machine is */
     assert_int_equal(fixture_append(fx, fx->log, 1, RECORDS, LEN), 0);
     uint64_t room = fx->log->config.segment_bytes - log_last_segment(fx->log)->bytes;
-    assert_false(direct_must_yield(fx->log, room, false));
-    assert_true(direct_must_yield(fx->log, room + 1, false));
+    assert_false(direct_must_yield(fx->log, room));
+    assert_true(direct_must_yield(fx->log, room + 1));
     fixture_run_durable(fx, fx->log);
-    assert_false(direct_must_yield(fx->log, room + 1, false));
+    assert_false(direct_must_yield(fx->log, room + 1));
     fixture_close(fx);
 }
 
@@ -405,7 +380,6 @@ static void large_appends_do_not_wait_long_for_a_checkpoint(void **state)
     struct log *small = fixture_create(fx, "small", 2, 0, &config);
     log_last_segment(fx->log)->first_timestamp -= config.segment_ms; /* it is full now */
     fx->store->checkpoints.next_ns = loop_now_ns(fx->loop) + 3600 * NS_PER_S;
-    fx->store->governor.bulk.rate = GIB(100); /* they wait for nothing else */
     for (; first < 10 * BATCH; first += BATCH) {
         assert_int_equal(fixture_append(fx, small, first, 1, 10), 0);
         fixture_run_durable(fx, small);
@@ -416,7 +390,6 @@ static void large_appends_do_not_wait_long_for_a_checkpoint(void **state)
     fixture_crash(fx);
 }
 
-/* It asks the leader again. */
 static void a_follower_waits_where_a_segment_begins(void **state)
 {
     struct fixture *fx = *state;
@@ -463,6 +436,7 @@ static void one_checkpoint_is_enough_for_a_new_segment(void **state)
     checkpoint_start(fx->store);
     assert_non_null(fx->store->checkpoints.running);
     first += RECORDS;
+    timer_cancel(&fx->store->direct.timeout); /* the append does not wait for the checkpoint */
     assert_int_equal(fixture_append(fx, fx->log, first, RECORDS, LEN), 0);
     assert_false(fx->store->checkpoints.requested_soon);
     fixture_run(fx, is_saved);
@@ -612,17 +586,15 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(large_batches_are_written_once),
         BOTH_BACKENDS(smaller_batches_are_written_once_when_many_are_under_way),
-        BOTH_BACKENDS(a_slow_disk_is_spared_the_second_copy_sooner),
-        BOTH_BACKENDS(a_lingering_write_begins_without_further_appends),
-        BOTH_BACKENDS(beside_small_ones_large_appends_wait_until_they_are_due),
-        BOTH_BACKENDS(ordinary_batches_do_not_count_against_the_bulk_rate),
+        BOTH_BACKENDS(an_overloaded_disk_is_spared_the_second_copy),
+        BOTH_BACKENDS(only_an_overload_that_returns_at_once_has_a_lasting_effect),
+        BOTH_BACKENDS(queued_appends_return_to_the_journal_after_an_overload),
         BOTH_BACKENDS(small_appends_pass_what_the_journal_would_carry),
         BOTH_BACKENDS(small_appends_find_room_beside_large_ones),
         BOTH_BACKENDS(small_appends_do_not_starve_large_appends),
-        BOTH_BACKENDS(followers_do_not_use_up_the_share_of_large_appends),
+        BOTH_BACKENDS(a_follower_yields_too_but_a_paced_copy_does_not),
         BOTH_BACKENDS(small_batches_behind_large_ones_keep_their_order),
         BOTH_BACKENDS(large_appends_wait_for_a_checkpoint_and_small_ones_do_not),
-        BOTH_BACKENDS(a_checkpoint_journals_a_few_direct_appends),
         BOTH_BACKENDS(where_a_segment_ends_large_appends_let_small_ones_go_first),
         BOTH_BACKENDS(an_append_that_would_roll_waits_for_the_direct_writes),
         BOTH_BACKENDS(a_follower_waits_where_a_segment_begins),

@@ -110,7 +110,7 @@ static void a_read_goes_on_from_segments_into_the_tail(void **state)
     fixture_close(fx);
 }
 
-/* Others make small writes, and the disk is slow: the window is as small as can be. */
+/* Others make small writes, and the window is as small as can be. */
 static void close_window(struct fixture *fx)
 {
     fx->store->governor.small.last_ns = UINT64_MAX / 2;

@@ -13,15 +13,7 @@ struct fixture {
     struct file *files[FILES];
     int errors[FILES];
     unsigned done, batches;
-    uint64_t bytes;
 };
-
-static void wrote(struct sync_batch *batch, uint64_t bytes, uint64_t ns)
-{
-    struct fixture *fx = container_of(batch, struct fixture, batch);
-    assert_true(ns > 0);
-    fx->bytes += bytes;
-}
 
 static void ended(struct sync_batch *batch)
 {
@@ -48,7 +40,7 @@ static void each_file_has_a_result_of_its_own(void **state)
     struct loop *loop;
     (void)state;
     assert_int_equal(loop_new(LOOP_AUTO, &loop), 0);
-    sync_batch_init(&fx.batch, loop, wrote, ended);
+    sync_batch_init(&fx.batch, loop, ended);
     for (unsigned i = 0; i < FILES; i++) {
         assert_int_equal(file_open(PATHS[i], FILE_WRITE, &fx.files[i]), 0);
         sync_batch_add(&fx.batch, &fx.writes[i], fx.files[i], &piece,
@@ -57,7 +49,6 @@ static void each_file_has_a_result_of_its_own(void **state)
     assert_true(sync_batch_is_busy(&fx.batch));
     loop_run(loop);
     assert_int_equal(fx.batches, 1);
-    assert_int_equal(fx.bytes, FILES * LEN);
     assert_int_equal(fx.errors[1], -ENOSPC);
     assert_int_equal(fx.errors[0], -EIO); /* a device that takes all, and cannot be synced */
     assert_int_equal(fx.errors[2], -EIO);

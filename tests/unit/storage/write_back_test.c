@@ -27,19 +27,20 @@ static void evenly_loaded_logs_are_written_in_turn(void **state)
 {
     struct fixture *fx = *state;
     struct log *logs[LOGS];
+    fx->config.tail_bytes = MIB(32);
     open_without_timers(fx);
     for (int i = 0; i < LOGS; i++) {
         logs[i] = fixture_create(fx, "u", 2, i, &LOG_CONFIG_DEFAULT);
     }
-    for (unsigned round = 0; round < 50; round++) {
+    for (unsigned round = 0; round < 200; round++) {
         uint64_t before = fx->store->stats.segment_bytes;
         for (int i = 0; i < LOGS; i++) {
             assert_int_equal(fixture_append(fx, logs[i], round, 1, PIECE / LOGS), 0);
         }
         fixture_run_durable(fx, logs[LOGS - 1]);
         fixture_run(fx, is_at_rest);
-        assert_in_range(fx->store->stats.segment_bytes - before, 0, 4 * PIECE);
-        assert_in_range(fx->store->slabs.unwritten_bytes, 0, (LOGS + 1) * PIECE / 2);
+        assert_in_range(fx->store->stats.segment_bytes - before, 0, 16 * PIECE);
+        assert_in_range(fx->store->slabs.unwritten_bytes, 0, (LOGS + 1) * 2 * PIECE);
     }
     assert_in_range(fx->store->stats.segment_writes, 30, 80);
     fixture_close(fx);
@@ -91,6 +92,18 @@ static void a_checkpoint_releases_chunks_before_the_journal_grows(void **state)
     append_megabytes(fx, 24);
     fixture_run(fx, is_checkpointed);
     assert_in_range(journal_stats(fx->store->journal)->chunk_bytes, 0, MIB(64));
+    fixture_close(fx);
+}
+
+/* Each checkpoint syncs every changed log, so a lasting load deserves a large journal. */
+static void the_journal_grows_with_the_bytes_that_it_has_carried(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.journal_chunk_bytes = MIB(4);
+    open_without_timers(fx);
+    append_megabytes(fx, 160);
+    const struct journal_stats *stats = journal_stats(fx->store->journal);
+    assert_in_range(stats->chunk_bytes, stats->bytes / 5, stats->bytes / 2);
     fixture_close(fx);
 }
 
@@ -154,6 +167,7 @@ static void a_huge_slab_leaves_room_for_urgent_appends(void **state)
     append_megabytes(fx, 1);
     checkpoint_request(fx->store);
     fixture_run(fx, is_checkpointed);
+    append.is_paced = true; /* it takes all the room */
     while (log_append(fx->log, &append) == 0) {
     }
     assert_int_equal(store_writable(fx->store), -EAGAIN);
@@ -172,6 +186,7 @@ int main(void)
         BOTH_BACKENDS(evenly_loaded_logs_are_written_in_turn),
         BOTH_BACKENDS(short_writes_stay_dirty_until_they_add_up),
         BOTH_BACKENDS(a_checkpoint_releases_chunks_before_the_journal_grows),
+        BOTH_BACKENDS(the_journal_grows_with_the_bytes_that_it_has_carried),
         BOTH_BACKENDS(direct_appends_extend_the_tail_within_its_share_and_for_a_while),
         BOTH_BACKENDS(a_follower_does_not_extend_the_tail),
         BOTH_BACKENDS(a_huge_slab_leaves_room_for_urgent_appends),
