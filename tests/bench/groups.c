@@ -13,7 +13,7 @@
  *         again, and for which a partition had no owner.
  *
  * With --consumer before the mode members speak the consumer protocol; in rebalance they always do.
- * groups.py and suites/run/one.py start the brokers, make the topic, kill nodes. Prints one line. */
+ * The suites groups and run start the brokers, make the topic, kill nodes. Prints one line. */
 #include "fleet.h"
 
 #include <signal.h>

@@ -6,7 +6,7 @@
  * sending more (feed_allowance()).
  *
  * What can go wrong: the held records exceed their share of the memory budget, because of many
- * leaders, large batches or a leader of an older release. They are then dropped and fetched again. */
+ * leaders, large batches or a leader of an older release. They are then fetched again. */
 #include "fetcher_internal.h"
 
 #include <chronik/base/budget.h>

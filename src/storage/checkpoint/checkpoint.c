@@ -49,9 +49,9 @@ static const struct state CHECKPOINT_STATES[] = {
 
 /* ---- scheduling -------------------------------------------------------------------------------*/
 
-/* Returns true if the journal should reuse its chunks instead of growing. A checkpoint costs a write
- * and a sync for each log that has changed, so a large journal is cheaper in the long run. But a new
- * chunk is filled with zeros, and those may add only a quarter to the journal's writes. */
+/* Returns true if the journal should reuse its chunks instead of growing. A checkpoint costs a
+ * write and a sync for each log that has changed, so a large journal is cheaper in the long run.
+ * But a new chunk is filled with zeros, and those may add only a quarter to the journal's bytes. */
 static bool checkpoint_saves_growth(const struct store *store)
 {
     const struct journal_stats *stats = journal_stats(store->journal);

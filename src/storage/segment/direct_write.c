@@ -70,10 +70,10 @@ static uint64_t log_in_flight(const struct log *log, uint64_t most)
     return bytes;
 }
 
-/* Write-back that falls behind slows the journal, so a long queue in the journal shows that the disk
- * cannot take two copies of the load. A pause of the disk looks the same, and direct appends remove
- * the queue. The verdict therefore expires soon, and lasts longer only if the queue returns within
- * a second. */
+/* Write-back that falls behind slows the journal, so a long queue in the journal shows that the
+ * disk cannot take two copies of the load. A pause of the disk looks the same, and direct appends
+ * remove the queue. The verdict therefore expires soon, and lasts longer only if the queue returns
+ * within a second. */
 void direct_journal_wrote(struct store *store, uint64_t ns)
 {
     struct direct_writes *direct = &store->direct;

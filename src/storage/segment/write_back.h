@@ -6,8 +6,8 @@
  *
  * - The backlog is the journalled bytes of all tails that are not in a segment. While it exceeds
  *   its allowance, the log that has waited longest is written.
- * - A write starts when less than a piece is in flight. This window grows with the excess, so a disk
- *   that cannot keep up slows the journal gradually.
+ * - A write starts when less than a piece is in flight. This window grows with the excess, so a
+ *   disk that cannot keep up slows the journal gradually.
  * - A write goes through the page cache to the disk. Only a write that is too short to be worth a
  *   disk operation leaves dirty pages, and the dirty bytes of the whole store are bounded.
  *

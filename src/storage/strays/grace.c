@@ -69,7 +69,7 @@ static bool grace_lacks_room(const struct store *store, uint64_t wanted_bytes)
 }
 
 /* Returns true if the directory is gone. A full disk may have no room for another name. With
- * `ret_renamed`, a renamed directory is left to the caller, who gets its path. */
+ * `ret_renamed`, a renamed directory is not removed, and its path is returned. */
 static bool grace_remove_dir(const struct store *store, const char *path, char **ret_renamed)
 {
     const struct log_dir_name name = { .topic = text_of("kept"), .state = LOG_DIR_DELETE };

@@ -1,8 +1,9 @@
 /* Frees the blocks of large removed files in steps.
  *
- * A file system that discards freed blocks stalls the disk meanwhile, for more than 100 ms after the
- * removal of a large segment. So a job opens such a file before it removes the name, and the store
- * then shortens the nameless file with pauses. After a crash, the file system frees the rest. */
+ * A file system that discards freed blocks stalls the disk meanwhile, for more than 100 ms after
+ * the removal of a large segment. So a job opens such a file before it removes the name, and the
+ * store then shortens the nameless file with pauses. After a crash, the file system frees the
+ * rest. */
 #ifndef CHRONIK_SRC_STORAGE_TRUNCATE_RECLAIM_H
 #define CHRONIK_SRC_STORAGE_TRUNCATE_RECLAIM_H
 
