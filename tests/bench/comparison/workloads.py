@@ -181,6 +181,10 @@ WORKLOADS = {
 SETS = {
     "production": "sustained keyed default backlog rate-500 rate-50000 bare volume:sustained "
                   "volume:keyed volume:default volume:backlog volume:rate-20000 volume:lone",
+    "one-node": "defaults zstd consumers large read-defaults read-large sync steady-10 steady-30 "
+                "steady-70 compaction first-writes rdkafka-defaults volume:defaults "
+                "volume:partitions volume:large volume:sync volume:steady-10 volume:steady-30 "
+                "volume:steady-70",
     "main": "steady-50 zstd consumers large read-large compaction first-writes volume:steady-10 "
             "volume:steady-30 volume:steady-60 volume:read-large",
     "more-local": "first-run defaults acks-1 lz4 read-defaults end-to-end sync wide",
