@@ -30,6 +30,7 @@ add_library(heap_gauge MODULE heap_gauge.c)
 chronik_test(bench/histogram_test USES bench_client)
 chronik_run(bench/smoke ${CMAKE_CURRENT_SOURCE_DIR}/smoke ${CMAKE_CURRENT_BINARY_DIR})
 set(build --build ${PROJECT_BINARY_DIR})
+chronik_run(bench/published ${CMAKE_CURRENT_SOURCE_DIR}/compare --publish check)
 chronik_run(bench/report_test ${CMAKE_CURRENT_SOURCE_DIR}/report_test ${build})
 chronik_run(bench/scale ${CMAKE_CURRENT_SOURCE_DIR}/scale reading --small ${build})
 chronik_run(bench/compaction ${CMAKE_CURRENT_SOURCE_DIR}/compaction.py --megabytes 70 --runs 1
