@@ -43,11 +43,9 @@ static struct member_identity member_self(const struct member *member)
 
 static void member_on_call(struct client_call *call)
 {
-    struct member *member = call->owner;
     struct member_call *c = container_of(call, struct member_call, call);
     void (*done)(struct client_call * call) = c->done;
     c->done = NULL;
-    member->coordinator = call->node >= 0 ? call->node : member->coordinator;
     if (call->error != -ECANCELED) {
         done(call);
     }
@@ -492,6 +490,7 @@ static void member_found(struct client_call *call)
 {
     struct member *member = call->owner;
     if (member_is_active(member, call)) {
+        member->coordinator = call->node;
         member_commit(member, member_join); /* progress made before the coordinator was lost */
     }
 }

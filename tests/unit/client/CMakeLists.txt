@@ -1,5 +1,6 @@
 chronik_test(client/batches_test USES chronik_client)
 chronik_test(client/client_test USES chronik_client)
+chronik_test(client/member_test USES chronik_client)
 chronik_test(client/partitioner_test USES chronik_client)
 chronik_test(client/records_test USES chronik_client)
 chronik_test(client/guard_test USES chronik_client)

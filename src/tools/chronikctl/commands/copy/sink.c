@@ -207,14 +207,14 @@ static bool sink_send(struct copy_sink *sink, int32_t n_sealed)
         if (is_retry && !progress_commit(&sink->progress)) {
             return false;
         }
-        struct client_call **calls =
-            arena_zalloc_array(&ctl->admin.arena, (size_t)n_sealed, sizeof *calls);
-        size_t n_calls = 0;
         int16_t error = KAFKA_LEADER_NOT_AVAILABLE;
         n_sealed -= sink_choose(sink, is_retry, &error);
         if (sink_is_stale(sink, committed_ns) && !progress_commit(&sink->progress)) {
             return false;
         }
+        struct client_call **calls = /* after the commit, which may reset the arena */
+            arena_zalloc_array(&ctl->admin.arena, (size_t)n_sealed, sizeof *calls);
+        size_t n_calls = 0;
         for (int32_t i = 0; i < target->layout.n_partitions; i++) {
             if (sink->batches[i].is_due) {
                 calls[n_calls++] = sink_request(sink, i, n_sealed);
