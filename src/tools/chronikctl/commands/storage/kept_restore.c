@@ -486,6 +486,8 @@ static bool undeletion_read(struct undeletion *u, const struct uuid *id, const c
         return true;
     }
     u->to.name = u->deleted->target;
+    /* Below level 15, a node may skip the uploaded records without saying so. */
+    u->to.is_unchecked = !page->keeps_changes && u->deleted->remote_size >= 0;
     if (as != NULL && !text_is(u->to.name, as)) {
         ctl_fail(ctl, CTL_FAILED,
                  "the topic is being restored as %.*s: leave out --as, or delete that topic",
