@@ -154,8 +154,14 @@ struct raft_store *raft_store_open(struct loop *loop, const char *path, uint64_t
     return store;
 }
 
+bool raft_store_is_open(const struct raft_store *store)
+{
+    return store->opened;
+}
+
 const struct raft_store_state *raft_store_state(const struct raft_store *store)
 {
+    check(store->opened);
     return &store->load.state;
 }
 
@@ -705,6 +711,9 @@ uint64_t raft_store_write_pending_ns(const struct raft_store *store)
 
 uint64_t raft_store_bytes(const struct raft_store *store)
 {
+    if (!store->opened) {
+        return 0;
+    }
     uint64_t total = 2 * RAFT_BLOCK + store->load.snapshot_bytes;
     for (size_t i = 0; i < store->load.n_segments; i++) {
         total += store->load.segments[i].head.capacity;

@@ -63,7 +63,10 @@ bool raft_store_is_forbidden(const char *path);
 /* Returns true if the directory can be listed, and has neither a log nor a snapshot. Blocks. */
 bool raft_store_is_empty(const char *path);
 
-/* Valid once the store is open. */
+/* Until the store is open, its state belongs to the thread that reads the directory. */
+bool raft_store_is_open(const struct raft_store *store);
+
+/* The store must be open. */
 const struct raft_store_state *raft_store_state(const struct raft_store *store);
 void raft_store_release_state(struct raft_store *store);
 
@@ -85,7 +88,7 @@ void raft_store_free(struct raft_store *store);
 /* Returns the age of the write in progress, in ns, or 0. A wait for space does not count. */
 uint64_t raft_store_write_pending_ns(const struct raft_store *store);
 
-/* The total size of all files. */
+/* The total size of all files; 0 until the store is open. */
 uint64_t raft_store_bytes(const struct raft_store *store);
 
 #endif

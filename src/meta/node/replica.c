@@ -150,7 +150,7 @@ static struct raft_promises *replica_find_token(struct uuid name, const char *pa
 /* A sole voter keeps no token mapped, so the caller gets a mapping of its own. */
 static struct replica_token *replica_borrow_token(const struct meta *meta)
 {
-    if (meta->replica.store == NULL) {
+    if (meta->replica.store == NULL || !raft_store_is_open(meta->replica.store)) {
         return NULL;
     }
     struct raft_promises *promises =

@@ -69,6 +69,8 @@ static inline bool case_open(struct store_case *c, struct loop *loop, const char
     *c = (struct store_case){ .loop = loop };
     c->store = raft_store_open(loop, dir, 7, &case_events, c);
     while (!c->opened) {
+        assert_false(raft_store_is_open(c->store));
+        assert_int_equal(raft_store_bytes(c->store), 0);
         loop_run(loop);
     }
     return c->error == 0;
