@@ -249,11 +249,22 @@ static bool is_written_for_ever(const struct watched *w)
     return text_starts_with(text_of(w->name), "__");
 }
 
-/* Rule T17: a grace period that began on a clock that was ahead outlasts the life. */
-static bool is_kept_beyond_the_life(const struct watched *w, const struct stored *object)
+static int64_t earliest_wall_ms(const struct watch *watch)
+{
+    int64_t ms = sound_wall_ms();
+    for (unsigned i = 0; i < watch->n_nodes; i++) {
+        ms = min_i64(ms, watch->nodes[i].machine.wall_ms + (int64_t)(world->now_ns / NS_PER_MS));
+    }
+    return ms;
+}
+
+/* Rule T17: a grace period outlasts the life if it began on a clock that was ahead, or if it has to
+ * end on a clock that is behind. */
+static bool is_kept_beyond_the_life(const struct watch *watch, const struct watched *w,
+                                    const struct stored *object)
 {
     struct remote_name name;
-    return max_i64(w->range.kept_first_ms, w->range.kept_last_ms) > sound_wall_ms() &&
+    return max_i64(w->range.kept_first_ms, w->range.kept_last_ms) > earliest_wall_ms(watch) &&
            remote_name_parse(text_of(object->key + strlen(w->prefix)), &name) &&
            !name.is_manifest && !name.is_leaf && name.end > w->range.kept_start &&
            name.base < w->range.kept_end;
@@ -261,7 +272,8 @@ static bool is_kept_beyond_the_life(const struct watched *w, const struct stored
 
 /* A life's delays are shorter than its pauses and than the lag of its lists. So a purge may miss
  * what a former leader writes around its time; in reality that would have to be a day late. */
-static bool is_left_over(const struct watched *w, const struct stored *object)
+static bool is_left_over(const struct watch *watch, const struct watched *w,
+                         const struct stored *object)
 {
     if (w->is_purged) {
         return object->was_listed ||
@@ -269,7 +281,7 @@ static bool is_left_over(const struct watched *w, const struct stored *object)
                         object->written_ns + LIST_LAG_MAX_MS * NS_PER_MS >= w->purged_ns);
     }
     uint64_t used_ns = max_u64(object->written_ns, object->unnamed_ns);
-    return !object->is_named && !is_kept_beyond_the_life(w, object) &&
+    return !object->is_named && !is_kept_beyond_the_life(watch, w, object) &&
            !excused_for(EXEMPT_STILL_WRITTEN,
                         is_written_for_ever(w) && used_ns + 30 * NS_PER_S > world->now_ns,
                         "the unnamed object %s", object->key);
@@ -297,7 +309,7 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
     for (size_t i = 0; i < n; i++) {
         const struct watched *w =
             objects[i]->exists ? watched_of_key(watch, objects[i]->key) : NULL;
-        if (w != NULL && is_left_over(w, objects[i])) {
+        if (w != NULL && is_left_over(watch, w, objects[i])) {
             is_settled = false;
             if (explain) {
                 note("%s of %s is garbage", objects[i]->key, w->name);
