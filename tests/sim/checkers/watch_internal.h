@@ -126,6 +126,7 @@ struct raft_seen {
     uint64_t applied, committed;
     uint32_t history; /* its metadata are of; 0: the first one, or not known */
     bool is_certain;  /* its image is of that history */
+    bool is_used;     /* the node has voted or served with its image */
 };
 
 /* What was seen of the metadata in one history: each recovery of the voters begins another one

@@ -78,10 +78,11 @@ static void check_image(struct raft_history *history, const struct node *node,
 {
     const struct image *image = meta->image;
     uint64_t index = image_index(image);
+    bool is_unused = !seen->is_used; /* the new image can end the startup in the same turn */
+    seen->is_used = meta->caught_up || meta->votes || node->broker->replicas.started;
     if (index == seen->applied) {
         return;
     }
-    bool is_unused = !meta->caught_up && !meta->votes && !node->broker->replicas.started;
     if (index < seen->applied && !excused_for(EXEMPT_METADATA_CATCHES_UP, is_unused,
                                               "indexes %" PRIu64 " to %" PRIu64 " on n%d",
                                               index + 1, seen->applied, node->id)) {
