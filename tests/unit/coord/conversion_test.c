@@ -105,6 +105,23 @@ static void a_downgrade_below_level_13_survives_a_failover(void **state)
     convert_and_fail_over(LEVEL_OF_MOVING_IN - 1, "Stable");
 }
 
+/* The wish for an assignor ends with the consumer group, so its loss calls for no new target. */
+static void a_static_member_converts_a_stable_group_back_without_a_rebalance(void **state)
+{
+    (void)state;
+    open_with(4, NULL);
+    struct beat *joiner = prepare("a", 0, 0), *leaver = prepare("a", -2, UNSAID);
+    joiner->in.instance_id = leaver->in.instance_id = text_of("i");
+    joiner->in.server_assignor = text_of("range");
+    assert_reply(ask(joiner), 2, ALL);
+    assert_reply(ask(leaver), -2, UNSAID);
+    assert_error(fixture_joined(&fx, fixture_join(&fx, "g", text_of(""), "i", 9))->out.error,
+                 KAFKA_NONE);
+    assert_null(group());
+    assert_string_equal(group_state(), "Stable");
+    close_fixture();
+}
+
 static void partitions_being_revoked_stay_with_a_converted_member(void **state)
 {
     (void)state;
@@ -199,6 +216,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_group_changes_its_protocol_while_it_works),
         cmocka_unit_test(a_downgrade_below_level_13_survives_a_failover),
+        cmocka_unit_test(a_static_member_converts_a_stable_group_back_without_a_rebalance),
         cmocka_unit_test(partitions_being_revoked_stay_with_a_converted_member),
         cmocka_unit_test(the_migration_policy_is_kept),
         cmocka_unit_test(tombstones_come_in_the_order_that_kafka_needs),

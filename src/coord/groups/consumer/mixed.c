@@ -193,6 +193,9 @@ bool consumer_join(struct consumer_group *group, struct group_join *join)
                       (consumer_migration_policy(groups) & MIGRATE_DOWN) != 0;
     if (error == KAFKA_NONE) {
         mixed_read_metadata(join, &subscription, &change);
+        if (downgrades) { /* another assignor would cause a needless rebalance */
+            change.metadata.server_assignor = change.before->metadata.server_assignor;
+        }
         error = consumer_update(groups, &change, &member);
     }
     if (error != KAFKA_NONE) {
