@@ -282,7 +282,9 @@ static void report_reported(void *arg, enum kafka_error error, const void *respo
     struct report *report = arg;
     struct broker *broker = report->broker;
     const struct meta_report_directory_response *answer = response;
-    if (broker->state != BROKER_REPORTING) {
+    /* After a recovery of the voters, superseded() restarts the node. */
+    if (broker->state != BROKER_REPORTING ||
+        (error == KAFKA_NONE && answer->error == KAFKA_BROKER_ID_NOT_REGISTERED)) {
         report_release(report);
         return;
     }

@@ -9,6 +9,9 @@
 /* Most voters lose their disks, once (nemesis_voters.c). */
 void nemesis_lose_voters(struct life *life, uint64_t in_ns);
 
+/* Makes a stopped voter the only voter, and starts it (nemesis_voters.c). */
+void nemesis_go_on_alone(struct life *life, struct node *survivor);
+
 /* A node loses the only complete copy of a partition, once (nemesis_loss.c). */
 void nemesis_lose_only_copy(struct life *life, uint64_t in_ns);
 

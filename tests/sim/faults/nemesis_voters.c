@@ -172,7 +172,7 @@ static bool choose_lost(struct outage *outage)
 
 /* --recover-voters --cluster-id. Its metadata may not know who has joined since: those are started
  * with --join again, as their logs say. */
-static void go_on_alone(struct life *life, struct node *survivor)
+void nemesis_go_on_alone(struct life *life, struct node *survivor)
 {
     for (unsigned i = 0; i < life->plan.n_nodes; i++) {
         life->nodes[i].joins_again = true;
@@ -250,7 +250,7 @@ static void recover(struct event *event)
         world_fail("no voter is left that has a copy of the metadata");
         return;
     }
-    go_on_alone(life, survivor);
+    nemesis_go_on_alone(life, survivor);
     for (unsigned i = 0; i < life->plan.n_nodes; i++) {
         if (life->nodes[i].away && !outage->lost[i] && &life->nodes[i] != survivor) {
             start_in(&life->nodes[i], between(0, 8000));
@@ -278,7 +278,7 @@ static void join_again(struct event *event)
 static void outlive_the_living(struct event *event)
 {
     struct outage *outage = container_of(event, struct outage, event);
-    go_on_alone(outage->life, outage->survivor);
+    nemesis_go_on_alone(outage->life, outage->survivor);
     event_init(event, join_again);
     event_in(event, 3 * NS_PER_S);
 }

@@ -111,6 +111,32 @@ static void rejoin_after_registration(struct life *life)
     AWAIT(watch_has_leaders(life->watch));
 }
 
+/* After a recovery, each node reports its logs. A second recovery voids the node's registration, so
+ * the controller refuses that report. */
+static void voters_recovered_during_report(struct life *life)
+{
+    step_sleep(1000);
+    struct node *survivor = &life->nodes[0], *node = &life->nodes[1];
+    node_kill(survivor);
+    nemesis_go_on_alone(life, survivor);
+    AWAIT(node->broker != NULL && node->broker->step == STARTUP_REPORT);
+    node_kill(survivor);
+    nemesis_go_on_alone(life, survivor);
+    AWAIT(node->broker->meta->voters.superseded);
+
+    /* The report may have left just before the node has heard of the recovery. */
+    struct meta_request *report =
+        container_of(list_first(&node->broker->meta->requests.list), struct meta_request, link);
+    EXPECT(report->kind == META_REPORT_DIRECTORY);
+    node->machine.drive.mounts[0].hangs_until_ns = world->now_ns + 500 * NS_PER_MS;
+    struct machine *was = machine_enter(&node->machine);
+    report->asked = survivor->id;
+    EXPECT(meta_send_request(node->broker->meta, survivor->id, report));
+    machine_leave(was);
+    AWAIT(node->broker->restarts);
+    AWAIT(node_serves(node) && watch_has_leaders(life->watch));
+}
+
 const struct scenario START_SCENARIOS[] = {
     { "report_on_full_disk", .run = report_on_full_disk },
     { "restart_during_adoption", .run = restart_during_adoption },
@@ -118,5 +144,6 @@ const struct scenario START_SCENARIOS[] = {
     { "damaged_id_beside_a_namesake", .run = damaged_id_beside_a_namesake },
     { "rejoin_after_registration", .n_nodes = 3, .n_drives = 2, .n_partitions = 6, .replication = 1,
       .run = rejoin_after_registration },
+    { "voters_recovered_during_report", .n_nodes = 3, .run = voters_recovered_during_report },
     { 0 },
 };

@@ -793,6 +793,10 @@ enum decide_result decide_report_directory(struct controller *c, const void *in,
     report_request *request = in;
     struct meta_report_directory_response *r = out;
     const struct image_broker *b = image_broker(c->image, d->id.node);
+    if (b != NULL && uuid_is_zero(&b->incarnation)) { /* as in decide_broker_state() */
+        REFUSE_ITEM(d, r, KAFKA_BROKER_ID_NOT_REGISTERED, "the voters have been recovered");
+        return DECIDE_DONE;
+    }
     if (!controller_epoch_is(c, d, request->epoch)) {
         REFUSE_ITEM(d, r, KAFKA_STALE_BROKER_EPOCH, "the broker has registered again");
         return DECIDE_DONE;
