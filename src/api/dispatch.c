@@ -123,6 +123,11 @@ const struct api_entry *api_find(int16_t key)
 
 /* ---- setup and teardown -----------------------------------------------------------------------*/
 
+static void api_resume_produce(struct loop_task *task)
+{
+    produce_resume_waiting(container_of(task, struct api, resume));
+}
+
 void api_init(struct api *api, struct loop *loop, struct diag *diag,
               const struct image_configs *file)
 {
@@ -146,6 +151,7 @@ void api_init(struct api *api, struct loop *loop, struct diag *diag,
     validation_queue_init(&api->validation);
     list_init(&api->no_room);
     list_init(&api->yields);
+    loop_task_init(&api->resume, api_resume_produce);
     timer_init(&api->ready_timer, loop, ready_timed_out);
 }
 
@@ -159,6 +165,7 @@ void api_release(struct api *api)
     api->verdicts = NULL;
     validation_queue_release(&api->validation);
     loop_task_cancel(&api->begin_waiting);
+    loop_task_cancel(&api->resume);
     list_splice_back(&api->waiting, &api->early);
     for (struct list *it; (it = list_pop_front(&api->waiting)) != NULL;) {
         struct request *request = container_of(it, struct request, waiting);

@@ -79,6 +79,7 @@ struct api {
     struct validation_queue validation;
     struct list no_room;      /* Produce requests waiting for room in the logs, FIFO */
     struct list yields;       /* Produce requests with large batches, yielding to small ones */
+    struct loop_task resume;  /* of those two lists, after a change of leaders */
     struct timer ready_timer; /* times out the requests that wait for readiness */
     struct schema_verdict *verdicts; /* of the registry, cached; NULL until needed */
     struct codec_scratch scratch;    /* for decompressing batches on the loop */
@@ -105,6 +106,9 @@ void api_start(struct api *api);
 
 /* Resumes Produce requests that waited for room in the store. */
 void produce_resume_waiting(struct api *api);
+
+/* Lets those requests learn of a new leader, since a slow disk may not make room for seconds. */
+void produce_leader_changed(struct api *api);
 
 /* Hands a request to its handler, now or when the broker is ready. */
 void api_handle(struct request *request);

@@ -141,6 +141,11 @@ void produce_resume_waiting(struct api *api)
     list_splice_back(&api->no_room, &queue);
 }
 
+void produce_leader_changed(struct api *api)
+{
+    loop_defer(api->loop, LOOP_ADVANCE, &api->resume);
+}
+
 /* ---- the request ------------------------------------------------------------------------------*/
 
 size_t produce_count_items(const void *body)

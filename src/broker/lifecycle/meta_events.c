@@ -98,6 +98,7 @@ static void partition_changed(void *arg, const struct image_topic *topic, int32_
     if (broker->replicas.started) {
         if (topic->partitions[partition].led_since == image_index(meta_image(broker->meta))) {
             stamps_renew(broker);
+            produce_leader_changed(&broker->api);
         }
         replicas_partition_changed(&broker->replicas, topic, partition);
         coord_topic_changed(&broker->coord, topic);

@@ -2,7 +2,7 @@
 #include "sickness.h"
 
 #define SLOW_LINK_NS (100 * NS_PER_MS) /* for each packet */
-#define SLOW_DISK_NS (100 * NS_PER_MS) /* for a typical write; a few take ten times as long */
+#define SLOW_DISK_NS (150 * NS_PER_MS) /* for a typical write: above chronik.slow.node.ms */
 
 static void sickness_set_paths(struct life *life, const struct node *node, enum lasting kind,
                                bool is_sick)

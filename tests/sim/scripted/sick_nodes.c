@@ -4,6 +4,8 @@
 #include "../faults/sickness.h"
 #include "../workload/operator.h"
 
+#include "broker/internal.h"
+
 #include <chronik/meta/impairment.h>
 
 enum { N_PARTITIONS = 3 };
@@ -103,6 +105,25 @@ static void broken_link(struct life *life)
 static void slow_disk(struct life *life)
 {
     sick_live(life, LASTING_SLOW_DISK, IMPAIRMENT_SLOW_DISK);
+}
+
+/* A request that waits for room learns of the new leader at once. */
+static void slow_leader_has_a_queue(struct life *life)
+{
+    step_sleep(3000);
+    struct node *node = node_in_role(life, "t0", PARTITION_LEADER);
+    EXPECT(node != NULL);
+    life->plan.producers[0].timeout_ns = 20 * NS_PER_S;
+    life->plan.producers[0].bytes_max = KIB(30);
+    life->plan.producers[0].window = 100;
+    struct producer *producer = step_produce(life, 1);
+    sickness_begin(life, node, LASTING_SLOW_DISK);
+    AWAIT(!list_empty(&node->broker->api.no_room));
+    AWAIT(replica_on(node, "t0")->role != PARTITION_LEADER);
+    step_sleep(1);
+    EXPECT(list_empty(&node->broker->api.no_room));
+    sickness_cure(life, node, LASTING_SLOW_DISK);
+    producer_finish(producer);
 }
 
 static void slow_processor(struct life *life)
@@ -268,6 +289,7 @@ const struct scenario SICK_SCENARIOS[] = {
     SICK(blocked_peer_port),
     SICK(broken_link),
     SICK(slow_disk),
+    { "slow_leader_has_a_queue", .n_nodes = 3, .run = slow_leader_has_a_queue },
     SICK(slow_processor),
     SICK(slow_link),
     SICK(slow_node_is_needed),
