@@ -272,6 +272,9 @@ func member(w []string) error {
 		for ctx.Err() == nil && err == nil {
 			err = group.Consume(ctx, []string{w[2]}, &handler{})
 		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "the member has stopped:", err)
+		}
 		done <- err
 	}()
 	for len(lines) == 0 {
