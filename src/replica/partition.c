@@ -303,6 +303,7 @@ static void open_log(struct partition *p)
         partition_configure_log(p);
         log_listen(p->log, log_moved, p);
         p->high_watermark = log_high_watermark(p->log);
+        p->opened_end = log_end(p->log);
     }
 }
 

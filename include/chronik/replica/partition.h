@@ -44,6 +44,7 @@ struct partition {
     unsigned role;      /* enum partition_role, moved along PARTITION_STATES */
     struct log *log;    /* NULL: the directory is offline */
     uint32_t forgotten; /* partition_aborted_forgotten() when this log was opened */
+    int64_t opened_end; /* the log's end at that moment */
     struct replica_dir dir;
     struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
     struct copier *copier;           /* the mirror layer's, while this node leads; or NULL */

@@ -135,7 +135,8 @@ bool partition_may_lose_committed(const struct partition *p, int64_t offset)
 {
     const struct image_partition *state = partition_metadata(p);
     int32_t last = log_last_epoch(p->log);
-    if (state == NULL || p->recovering || p->replicas->returned) {
+    /* Only the records that a returned disk has brought along can be of another history. */
+    if (state == NULL || p->recovering || (p->replicas->returned && offset < p->opened_end)) {
         return true;
     }
     return (state->disk_epoch > 0 && last >= state->disk_last_epoch &&

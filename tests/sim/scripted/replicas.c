@@ -2,6 +2,7 @@
 #include "scripted.h"
 
 #include "../faults/nemesis.h"
+#include "../faults/sickness.h"
 #include "../world/stored.h"
 
 #include <chronik/storage/producers.h>
@@ -134,10 +135,35 @@ static void late_tiered_replica(struct life *life)
     producer_finish(producer);
 }
 
+/* Rule 14. A node has rejoined with an empty disk, so no record of its logs is of another history.
+ * Its records in flight are truncated without a copy, like those of any deposed leader. */
+static void rejoined_leader_is_deposed(struct life *life)
+{
+    step_write(life, -1);
+    struct node *node = node_in_role(life, "t0", PARTITION_LEADER);
+    node_kill(node);
+    drive_clear_all(&node->machine.drive);
+    nemesis_note_loss(life, node, ALL_MOUNTS);
+    node_start(node);
+    AWAIT_WITHIN(60000, node_serves(node) && node_in_role(life, "t0", PARTITION_LEADER) == node);
+    EXPECT(node->broker->replicas.returned);
+
+    const struct partition *p = replica_on(node, "t0");
+    struct producer *producer = step_produce(life, -1);
+    sickness_begin(life, node, LASTING_CUT_OFF);
+    AWAIT(log_end(p->log) > p->high_watermark);
+    step_sleep(5000);
+    sickness_cure(life, node, LASTING_CUT_OFF);
+    AWAIT(p->log->n_truncations > 0 && watch_all_in_sync(life->watch));
+    EXPECT(stray_batches_on(node) == 0);
+    producer_finish(producer);
+}
+
 const struct scenario REPLICA_SCENARIOS[] = {
     { "stray_on_full_disk", .run = stray_on_full_disk },
     { "damaged_uncommitted_batch", .n_nodes = 3, .replication = 2,
       .topic_configs = "min.insync.replicas=3", .run = damaged_uncommitted_batch },
+    { "rejoined_leader_is_deposed", .n_nodes = 3, .run = rejoined_leader_is_deposed },
     { "damaged_producer_window", .run = damaged_producer_window },
     { "late_tiered_replica", .n_nodes = 3, .has_bucket = true,
       .topic_configs =
