@@ -608,6 +608,7 @@ void partition_truncated(struct partition *p)
         partition_configure_log(p); /* compaction has waited for the cut */
     }
     p->high_watermark = min_i64(p->high_watermark, log_end(p->log));
+    p->opened_end = min_i64(p->opened_end, log_end(p->log));
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }
 

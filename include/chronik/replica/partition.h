@@ -44,7 +44,7 @@ struct partition {
     unsigned role;      /* enum partition_role, moved along PARTITION_STATES */
     struct log *log;    /* NULL: the directory is offline */
     uint32_t forgotten; /* partition_aborted_forgotten() when this log was opened */
-    int64_t opened_end; /* the log's end at that moment */
+    int64_t opened_end; /* the lowest end of the log since then */
     struct replica_dir dir;
     struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
     struct copier *copier;           /* the mirror layer's, while this node leads; or NULL */
@@ -132,6 +132,10 @@ void partition_truncated(struct partition *p);
  * is for the log message. Returns false if the reason does not hold, or if the replica is in sync
  * or eligible, since an empty log must never be elected. */
 bool partition_refetch(struct partition *p, enum discard_reason reason, const char *why);
+
+/* Returns true if a returned disk has brought the record at `offset` along, which may therefore be
+ * of another history (rule 14). */
+bool partition_has_returned_with(const struct partition *p, int64_t offset);
 
 /* Returns true if an election may have dropped committed records of this log from `offset` on
  * (rule 14). The high watermark cannot rule that out, because it is saved with a delay. */

@@ -131,12 +131,16 @@ static bool is_being_added(const struct partition *p)
            !image_has(state->isr, state->n_isr, self) && !image_has(state->elr, state->n_elr, self);
 }
 
+bool partition_has_returned_with(const struct partition *p, int64_t offset)
+{
+    return p->replicas->returned && offset < p->opened_end;
+}
+
 bool partition_may_lose_committed(const struct partition *p, int64_t offset)
 {
     const struct image_partition *state = partition_metadata(p);
     int32_t last = log_last_epoch(p->log);
-    /* Only the records that a returned disk has brought along can be of another history. */
-    if (state == NULL || p->recovering || (p->replicas->returned && offset < p->opened_end)) {
+    if (state == NULL || p->recovering || partition_has_returned_with(p, offset)) {
         return true;
     }
     return (state->disk_epoch > 0 && last >= state->disk_last_epoch &&

@@ -144,14 +144,20 @@ static void restart_kept(struct discard *discard, int error)
     }
 }
 
+/* A restart drops the whole log. */
+static bool restart_may_lose_committed(const struct partition *p)
+{
+    return partition_may_lose_committed(p, log_end(p->log) - 1) ||
+           partition_has_returned_with(p, log_local_start(p->log));
+}
+
 /* The log reaches the range's end, with other records. */
 static void restart_truncate(struct remote_partition *rp)
 {
     struct partition *p = rp->partition;
     struct remote_restart *restart = &rp->restart;
     int64_t start = log_local_start(rp->log);
-    if (restart->has_kept ||
-        (p->role == PARTITION_FOLLOWER && !partition_may_lose_committed(p, log_end(rp->log) - 1))) {
+    if (restart->has_kept || (p->role == PARTITION_FOLLOWER && !restart_may_lose_committed(p))) {
         if (log_truncate(rp->log, start, NULL, NULL) == 0) {
             partition_truncated(p);
         }
@@ -174,8 +180,7 @@ static bool restart_may_have_diverged(const struct partition *p)
     const struct image_partition *state = partition_metadata(p);
     return p->role == PARTITION_FOLLOWER && log_local_start(p->log) < log_end(p->log) &&
            state != NULL && log_last_epoch(p->log) < state->disk_epoch &&
-           state->confirmed_epoch < state->disk_epoch &&
-           partition_may_lose_committed(p, log_end(p->log) - 1);
+           state->confirmed_epoch < state->disk_epoch && restart_may_lose_committed(p);
 }
 
 /* Returns true if the verification has made no progress for too long. */
