@@ -801,6 +801,7 @@ enum decide_result decide_report_directory(struct controller *c, const void *in,
         REFUSE_ITEM(d, r, KAFKA_STALE_BROKER_EPOCH, "the broker has registered again");
         return DECIDE_DONE;
     }
+    check(b != NULL);
     const struct image_directory *directory = image_directory(b, &request->directory);
     if (directory == NULL) {
         REFUSE_ITEM(d, r, KAFKA_LOG_DIR_NOT_FOUND,
