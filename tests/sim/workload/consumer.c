@@ -172,9 +172,12 @@ static bool finds_its_place(struct consumer *c, unsigned node, unsigned k,
         excused_for(EXEMPT_CLIENTS_LOSE, history_find_loss(key, epoch, asked->fetch_offset) != NULL,
                     "the position %" PRId64 " of %s-%d in epoch %d", asked->fetch_offset,
                     key->topic, key->partition, epoch);
-    if (key->n_names > 0 && in->diverging_epoch.epoch >= 0 &&
+    /* All records of the epoch were superseded, or were lost in an unclean election. */
+    bool may_lack_epoch =
+        key->n_names > 0 || history_find_loss(key, epoch, asked->fetch_offset + 1) != NULL;
+    if (may_lack_epoch && in->diverging_epoch.epoch >= 0 &&
         in->diverging_epoch.end_offset >= c->positions[k].next) {
-        seek(c, k, c->positions[k].next, -1); /* all records of the epoch were superseded */
+        seek(c, k, c->positions[k].next, -1);
         return true;
     }
     if (in->diverging_epoch.epoch < 0 &&
