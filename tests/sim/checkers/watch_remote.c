@@ -162,9 +162,8 @@ static void take_range(const struct watch *watch, struct watched *w,
         world_fail("T9: the range of %s counts other segments than its manifest has", w->name);
     }
     for (size_t i = manifest_find(manifest, next); i < manifest->n_segments; i++) {
-        int64_t base = manifest->segments[i].name.base;
-        if (base > next && !is_below_elected_start(watch, w, base) &&
-            !excused_range(EXEMPT_START_UNDONE, base <= w->undone_end, w->name, next, base)) {
+        if (manifest->segments[i].name.base > next &&
+            !is_below_elected_start(watch, w, manifest->segments[i].name.base)) {
             world_fail("T4: the manifest of %s has a gap at %" PRId64, w->name, next);
         }
         name_object(w, &manifest->segments[i].name);
