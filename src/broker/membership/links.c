@@ -670,8 +670,10 @@ void cluster_changed(struct broker *broker, const struct image_broker *changed)
     if (id == broker->node_id) {
         site_save_run(broker);
     }
-    if (meta_votes(broker->meta, id) && voters_find(broker, id) == NULL) {
-        voters_refresh(broker); /* the settings do not name this voter */
+    /* Other nodes ask for the list. An observer gets new addresses from the voter that feeds it. */
+    if (meta_votes(broker->meta, id) &&
+        (meta_votes(broker->meta, broker->node_id) || voters_find(broker, id) == NULL)) {
+        voters_refresh(broker);
     }
     if (broker->peers == NULL || id == broker->node_id) {
         return;

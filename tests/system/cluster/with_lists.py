@@ -206,7 +206,7 @@ def grow_by_invitation(test):
     return nodes
 
 
-def all_voters_move_and_are_given_one_address(test):
+def move_all_voters(test):
     """Each node has its stored secret, and the new address of the next node."""
     nodes = grow_by_invitation(test)
     test.cluster.kill_all()
@@ -214,7 +214,21 @@ def all_voters_move_and_are_given_one_address(test):
         node.node_port = free_ports(1)[0]
     for number, node in nodes.items():
         node.members = ["127.0.0.1:%d" % nodes[number % 3 + 1].node_port]
+    return nodes
+
+
+def all_voters_move_and_are_given_one_address(test):
+    move_all_voters(test)
     test.cluster.start()
+    test.settle()
+
+
+def a_late_voter_finds_the_moved_controller_through_another_voter(test):
+    nodes = move_all_voters(test)
+    test.cluster.start([1, 3])
+    follower = nodes[1 if test.cluster.wait_for_controller() == 3 else 3]
+    nodes[2].members = ["127.0.0.1:%d" % follower.node_port]
+    test.cluster.start([2])
     test.settle()
 
 
@@ -295,6 +309,7 @@ ALL = [
     an_old_disk_with_join_ends_no_new_cluster,
     a_node_without_a_vote_follows_its_voter_out_of_an_unused_cluster,
     all_voters_move_and_are_given_one_address,
+    a_late_voter_finds_the_moved_controller_through_another_voter,
     the_stored_secret_serves_beside_a_list,
     an_empty_node_asks_the_member_that_calls_it,
     join_founds_no_cluster_at_a_similar_address,
