@@ -399,9 +399,13 @@ static void findings_each_leader(
     }
 }
 
+/* A read that failed before the store was first examined proves no loss, and is forgotten. */
 static void findings_add_mounts(struct remote_findings *to, struct remote_storage *storage,
                                 struct arena *arena)
 {
+    if (stamp_concluded_round(storage) == 0) {
+        return;
+    }
     list_each (it, &storage->partitions) {
         const struct remote_partition *rp = container_of(it, struct remote_partition, link);
         if (to->n < REMOTE_FINDINGS_MAX && rp->mode == REMOTE_MOUNTED && rp->leader != NULL &&
