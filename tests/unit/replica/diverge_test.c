@@ -389,6 +389,7 @@ static void what_a_returned_disk_has_alone_is_kept(void **state)
     struct partition *p = partition_at(&fx, 1);
     p->high_watermark = 5;
     p->replicas->returned = true;
+    p->opened_end = log_end(p->log);
     put_records(&fx, 2, 7);
     tell(&fx, 1);
     connect_nodes(&fx);
@@ -405,6 +406,7 @@ static void a_partition_may_lose_its_leader_while_its_suffix_is_copied(void **st
     struct partition *p = partition_at(&fx, 1);
     p->high_watermark = 5;
     p->replicas->returned = true;
+    p->opened_end = log_end(p->log);
     tell(&fx, 1);
     connect_nodes(&fx);
     while (strstr(fx.said, "a copy is kept in") == NULL) {
