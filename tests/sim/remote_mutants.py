@@ -144,6 +144,18 @@ MUTANTS = {
         "/* before any request",
         "scripted", "elected_after_a_missed_deletion",
     ),
+    "an-orphan-below-the-log-is-adopted (T14)": (
+        "src/replica/remote/leader/reconcile.c",
+        "is_orphan && rp->range.manifest == 0 &&",
+        "is_orphan && rp->range.manifest < 0 &&",
+        "scripted", "an_orphan_ends_below_the_log",
+    ),
+    "a-leader-uploads-past-what-a-follower-has (T15)": (
+        "src/replica/remote/leader/loss.c",
+        "return loss_judge(rp, rp->range.end, log_local_start(rp->log));",
+        "return loss_judge(rp, rp->range.end, 0);",
+        "scripted", "elected_after_an_undone_deletion",
+    ),
     "a-download-is-not-verified (T11)": (
         "src/storage/remote/remote_segment.c",
         "row.len > batches.len || crc32c(0, batches.data, row.len) != row.crc",

@@ -1,6 +1,8 @@
 /* Scripted lives of tiered partitions. The rules are in docs/develop/tiered-storage.md. */
 #include "scripted.h"
 
+#include "../world/bucket.h"
+
 #include <chronik/storage/producers.h>
 
 #define TIERED "remote.storage.enable=true internal.segment.bytes=4096"
@@ -96,6 +98,70 @@ static void elected_after_a_missed_deletion(struct life *life)
     node_start(leader);
 }
 
+/* Gives the next leader of t0 the local start that an undone deletion leaves, and then turns
+ * tiering on. Returns that node. */
+static struct node *step_tier_after_undone_deletion(struct life *life, struct node *leader)
+{
+    const struct partition *old = replica_on(leader, "t0");
+    const struct image_partition *state = partition_metadata(old);
+    struct node *successor = &life->nodes[state->replicas[state->replicas[0] == leader->id] - 1];
+    struct partition *p = replica_on(successor, "t0");
+    struct producer *producer = step_produce(life, -1);
+    AWAIT_WITHIN(300000, log_size(old->log) >= KIB(256));
+    producer_finish(producer);
+    AWAIT(producer_is_done(producer));
+    int64_t start = log_end(p->log);
+    history_delete(&life->history, 0, start);
+    struct machine *was = machine_enter(&successor->machine);
+    check(log_move_start(p->log, start, NULL, NULL) == 0);
+    machine_leave(was);
+    step_write(life, -1);
+    operator_set(&life->client, (unsigned)leader->id - 1, "t0", "remote.storage.enable", "true");
+    return successor;
+}
+
+/* T15. The new leader lacks records that the bucket does not have yet, but its follower has.
+ * That follower then uploads them, although the topic's settings would let them wait. */
+static void elected_after_an_undone_deletion(struct life *life)
+{
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(step_tier_after_undone_deletion(life, leader), "t0");
+    int64_t start = log_local_start(p->log);
+    AWAIT(remote_range(p->remote) != NULL && remote_range(p->remote)->manifest > 0);
+    node_kill(leader);
+    AWAIT(p->role == PARTITION_LEADER);
+    EXPECT(remote_range(p->remote)->end < start);
+    AWAIT(remote_range(p->remote)->end >= start);
+    EXPECT(remote_range(p->remote)->start == 0 && p->role == PARTITION_FOLLOWER);
+    operator_set(&life->client, (unsigned)p->leader - 1, "t0", "remote.copy.lag.bytes", "0");
+    node_start(leader);
+}
+
+static bool bucket_has_manifest(void)
+{
+    size_t n;
+    struct stored **objects = store_service_objects(&n);
+    for (size_t i = 0; i < n; i++) {
+        if (objects[i]->exists && strstr(objects[i]->key, "/m-") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* T14. An orphan that ends below the new leader's log must not put a gap into the range. */
+static void an_orphan_ends_below_the_log(struct life *life)
+{
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(step_tier_after_undone_deletion(life, leader), "t0");
+    int64_t start = log_local_start(p->log);
+    AWAIT(bucket_has_manifest());
+    node_kill(leader);
+    AWAIT(remote_range(p->remote) != NULL && remote_range(p->remote)->manifest > 0);
+    EXPECT(remote_range(p->remote)->start == start);
+    node_start(leader);
+}
+
 const struct scenario TIERING_SCENARIOS[] = {
     { "tiering_ends_without_a_follower", .n_nodes = 3, .has_bucket = true,
       .topic_configs = TIERED " local.retention.bytes=0 chronik.remote.fetch.on.disable=true",
@@ -104,5 +170,11 @@ const struct scenario TIERING_SCENARIOS[] = {
       .topic_configs = TIERED " local.retention.bytes=0", .run = follower_skips_a_producer },
     { "elected_after_a_missed_deletion", .n_nodes = 3, .n_drives = 2, .has_bucket = true,
       .topic_configs = TIERED, .run = elected_after_a_missed_deletion },
+    { "elected_after_an_undone_deletion", .n_nodes = 3, .has_bucket = true,
+      .topic_configs = "internal.segment.bytes=4096 remote.copy.lag.ms=3600000 "
+                       "remote.copy.lag.bytes=200000",
+      .run = elected_after_an_undone_deletion },
+    { "an_orphan_ends_below_the_log", .n_nodes = 3, .has_bucket = true,
+      .topic_configs = "internal.segment.bytes=4096", .run = an_orphan_ends_below_the_log },
     { 0 },
 };

@@ -250,6 +250,14 @@ void origin_release(struct remote_leader *leader);
 /* loss.c */
 void loss_step(struct remote_leader *leader);
 
+/* Returns true if the log begins above the range's end, and a member of the ISR has or may have
+ * records from between. An upload would give those records up. */
+bool loss_awaits_gap(const struct remote_leader *leader);
+
+/* Returns true if a member of the ISR begins above the offset. Until the bucket has that offset,
+ * the member would hand the partition over after each election. */
+bool loss_follower_lacks(const struct remote_leader *leader, int64_t offset);
+
 /* bundle.c */
 void bundles_tick(struct remote_storage *storage);
 void bundles_stop(struct remote_storage *storage);

@@ -6,6 +6,7 @@
 #include "leader_internal.h"
 
 #include <chronik/meta/duty.h>
+#include <chronik/meta/impairment.h>
 #include <chronik/replica/feed.h>
 
 bool loss_find(const struct remote_leader *leader, struct remote_name *ret_name, int64_t *ret_from,
@@ -59,6 +60,14 @@ static struct remote_loss loss_judge_by_fetches(struct partition *p, struct remo
     return loss;
 }
 
+/* The controller refuses a handover to any other broker. */
+static bool loss_may_hand_to(const struct image *image, int32_t id)
+{
+    const struct image_broker *broker = image_broker(image, id);
+    return broker != NULL && broker->impairment == IMPAIRMENT_NONE &&
+           broker_duty(image, id) == DUTY_ACTIVE;
+}
+
 /* The followers of a mounted topic have no records. */
 struct remote_loss loss_judge(const struct remote_partition *rp, int64_t from, int64_t end)
 {
@@ -86,7 +95,7 @@ struct remote_loss loss_judge(const struct remote_partition *rp, int64_t from, i
         if (has_reported && f->log_start >= lowest) {
             continue;
         }
-        if (has_reported && f->in_isr && broker_duty(image, f->broker) == DUTY_ACTIVE) {
+        if (has_reported && f->in_isr && loss_may_hand_to(image, f->broker)) {
             loss.state = REMOTE_LOSS_HEALING;
             loss.node = f->broker;
             lowest = f->log_start;
@@ -99,24 +108,44 @@ struct remote_loss loss_judge(const struct remote_partition *rp, int64_t from, i
     return loss;
 }
 
-void loss_step(struct remote_leader *leader)
+/* Judges the offsets between the range's end and the local start, which no manifest lists. They
+ * remain when a leader change has undone a deletion that this replica had applied (rule T9). */
+static struct remote_loss loss_judge_gap(const struct remote_leader *leader)
+{
+    const struct remote_partition *rp = leader->rp;
+    if (rp->log == NULL || rp->range.manifest == 0 || !remote_is_copied(rp) ||
+        !leader_is_reconciled(leader) || !list_empty(&leader->uploads)) {
+        return (struct remote_loss){ .state = REMOTE_LOSS_NONE };
+    }
+    return loss_judge(rp, rp->range.end, log_local_start(rp->log));
+}
+
+bool loss_follower_lacks(const struct remote_leader *leader, int64_t offset)
+{
+    const struct isr *isr = &leader->rp->partition->isr;
+    bool lacks = false;
+    for (unsigned i = 0; i < isr->n_followers; i++) {
+        lacks |= isr->followers[i].in_isr && isr->followers[i].log_start > offset;
+    }
+    return lacks;
+}
+
+bool loss_awaits_gap(const struct remote_leader *leader)
+{
+    const struct isr *isr = &leader->rp->partition->isr;
+    enum remote_loss_state state = loss_judge_gap(leader).state;
+    bool awaits = state == REMOTE_LOSS_HEALING;
+    for (unsigned i = 0; state == REMOTE_LOSS_UNDECIDED && i < isr->n_followers; i++) {
+        awaits |= isr->followers[i].in_isr && isr->followers[i].durable_end < 0;
+    }
+    return awaits;
+}
+
+static void loss_hand_over(struct remote_leader *leader, struct remote_loss loss)
 {
     struct remote_partition *rp = leader->rp;
     const struct partition *p = rp->partition;
-    uint64_t now_ns = remote_now(rp->storage);
-    struct remote_name name;
-    int64_t from, end;
-    if (!rp->storage->may_write || now_ns < leader->handover_backoff.until_ns ||
-        !loss_find(leader, &name, &from, &end) || rp->current.error == -ENOTSUP) {
-        return;
-    }
-    /* One bad download is no reason for an election: the audit reads the segment again first. */
-    bool is_confirmed = rp->range.on_hold || leader->audit.lost_backoff.n_failures > 1;
-    struct remote_loss loss = loss_judge(rp, from, end);
-    if (loss.state != REMOTE_LOSS_HEALING || !is_confirmed) {
-        return;
-    }
-    check(end <= log_local_start(p->log)); /* rule T15 */
+    check(loss.state == REMOTE_LOSS_HEALING && loss.end <= log_local_start(p->log)); /* rule T15 */
     struct meta_change_isr_request_handover handover = { .topic_id = p->topic->id,
                                                          .partition = p->index,
                                                          .leader_epoch = leader->epoch,
@@ -126,8 +155,33 @@ void loss_step(struct remote_leader *leader)
     const struct meta_change_isr_request request = { .epoch = self != NULL ? self->epoch : -1,
                                                      .handovers = &handover,
                                                      .n_handovers = 1 };
-    rp->suspect = rp->range.on_hold ? 0 : from + 1; /* the successor's list would not show damage */
     remote_back_off(rp->storage, &leader->handover_backoff);
-    meta_change_isr(p->replicas->meta, &request, now_ns + REMOTE_PROPOSAL_MS * NS_PER_MS,
+    meta_change_isr(p->replicas->meta, &request,
+                    remote_now(rp->storage) + REMOTE_PROPOSAL_MS * NS_PER_MS,
                     remote_ignore_response, NULL);
+}
+
+void loss_step(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct remote_name name;
+    int64_t from, end;
+    if (!rp->storage->may_write || remote_now(rp->storage) < leader->handover_backoff.until_ns) {
+        return;
+    }
+    struct remote_loss loss = loss_judge_gap(leader);
+    if (loss.state == REMOTE_LOSS_HEALING) {
+        loss_hand_over(leader, loss);
+        return;
+    }
+    if (!loss_find(leader, &name, &from, &end) || rp->current.error == -ENOTSUP) {
+        return;
+    }
+    /* One bad download is no reason for an election: the audit reads the segment again first. */
+    bool is_confirmed = rp->range.on_hold || leader->audit.lost_backoff.n_failures > 1;
+    loss = loss_judge(rp, from, end);
+    if (loss.state == REMOTE_LOSS_HEALING && is_confirmed) {
+        rp->suspect = rp->range.on_hold ? 0 : from + 1; /* the successor's list shows no damage */
+        loss_hand_over(leader, loss);
+    }
 }

@@ -207,8 +207,8 @@ static void reconcile_judge_newer(struct remote_leader *leader)
                       manifest_end(newest) <= log_end(rp->partition->log);
     bool may_be_adoption =
         bucket_record_predates_fork(&record, rp->range.manifest_epoch, leader->epoch);
-    rp->is_behind = (is_accepted || is_unknown || may_be_adoption) && newest != NULL &&
-                    reconcile_extends_log(rp, newest);
+    bool is_orphan = !is_accepted && !is_unknown && !may_be_adoption;
+    rp->is_behind = !is_orphan && newest != NULL && reconcile_extends_log(rp, newest);
     if (is_unknown && !is_accepted && !is_on_disk) {
         state_move(RECONCILE_STATES, &reconcile->state, RECONCILE_HELD);
         remote_log_error(rp,
@@ -218,6 +218,9 @@ static void reconcile_judge_newer(struct remote_leader *leader)
         const struct segment_run all = { .segments = newest->segments,
                                          .i = newest->n_segments - 1 };
         reconcile_adopt(leader, newest, &all);
+    } else if (newest != NULL && is_orphan && rp->range.manifest == 0 &&
+               manifest_end(newest) < log_local_start(rp->partition->log)) {
+        reconcile_finish(leader); /* a deletion has passed it, and the range follows the log */
     } else if (newest != NULL) {
         reconcile_adopt_dropped(leader, newest);
     } else if (!leader_is_in_gap(leader) ||

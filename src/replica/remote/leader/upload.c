@@ -346,7 +346,7 @@ static bool upload_is_due(struct remote_leader *leader, int64_t next, int64_t be
              age_ns = remote_now(storage) - leader->copied_ns;
     uint64_t undecided = log_bytes_from(rp->log, below);
     int64_t open_base = log_last_segment_base(rp->log);
-    if ((leader->is_rewriting && next < rp->range.end) ||
+    if ((leader->is_rewriting && next < rp->range.end) || loss_follower_lacks(leader, next) ||
         (rp->mode == REMOTE_TIERED && store_is_short_of_space(log_store(rp->log)) &&
          leader->n_uploads == 0)) {
         return true;
@@ -538,7 +538,7 @@ void uploads_step(struct remote_leader *leader)
     }
     int64_t next = max_i64(end, log_local_start(rp->log));
     int64_t below = partition_visible_end(rp->partition, true);
-    if (next >= below || mirrored_may_be_cut(rp->partition) ||
+    if (next >= below || mirrored_may_be_cut(rp->partition) || loss_awaits_gap(leader) ||
         !upload_is_due(leader, next, below) ||
         !upload_has_memory(leader, storage->config.segment_bytes)) {
         return;
