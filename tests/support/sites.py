@@ -85,7 +85,7 @@ def finish(process, code=0, stdin=None, seconds=COMMAND_SECONDS):
 
 class Chronikctl:
     """Runs `program` with `home` as its home and working directory. Unless it `inherits` the test's
-    variables, it gets only the options of the sanitizers.
+    variables, it gets only the options of the sanitizers and the emulator.
 
     `at` is a node, a cluster, or their addresses. It is None for a command that needs no broker, or
     has to find the brokers in a file. `env` adds variables, or removes them with the value None."""
@@ -98,7 +98,8 @@ class Chronikctl:
         """Also for a shell or a script that starts chronikctl."""
         address = closed_address() if at is None else getattr(at, "bootstrap", at)
         expect(address, "an empty address would select the default address")
-        inherited = {name: value for name, value in os.environ.items() if "SAN_OPTIONS" in name or
+        inherited = {name: value for name, value in os.environ.items()
+                     if "SAN_OPTIONS" in name or name.startswith("QEMU_") or
                      (self.inherits and not name.startswith(USERS_VARIABLES))}
         merged = {**inherited, "HOME": self.home, **(env or {}), "CHRONIK_BROKERS": address}
         return {name: value for name, value in merged.items() if value is not None}
