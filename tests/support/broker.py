@@ -183,7 +183,8 @@ class Broker:
             return False
 
     def alive(self):
-        return self.process is not None and self.process.poll() is None
+        process = self.process  # another thread may stop the broker
+        return process is not None and process.poll() is None
 
     def is_emulated(self):
         return "qemu" in os.path.basename(os.readlink("/proc/%d/exe" % self.pid()))
@@ -194,18 +195,22 @@ class Broker:
             return "" if self.is_emulated() else f.read()
 
     def pid(self):
-        """Of the broker itself, also behind a tracer."""
-        if not self.prefix:
-            return self.process.pid
-        children = "/proc/%d/task/%d/children" % (self.process.pid, self.process.pid)
+        """Of the broker itself, also behind a tracer. It is None after the broker was stopped."""
+        process = self.process
+        if process is None or not self.prefix:
+            return process and process.pid
+        children = "/proc/%d/task/%d/children" % (process.pid, process.pid)
         with open(children) as file:
             pids = file.read().split()
         return int(pids[0]) if pids else None
 
     def is_paused(self):
-        """By SIGSTOP."""
-        with open("/proc/%d/stat" % self.pid(), encoding="ascii") as stat:
-            return stat.read().rpartition(")")[2].split()[0] == "T"
+        """By SIGSTOP. A broker that has ended, perhaps just now, is not paused."""
+        try:
+            with open("/proc/%s/stat" % self.pid(), encoding="ascii") as stat:
+                return stat.read().rpartition(")")[2].split()[0] == "T"
+        except (FileNotFoundError, ProcessLookupError):
+            return False
 
     def kill(self):
         """SIGKILL, and waits until nothing of it is left."""
