@@ -32,7 +32,7 @@ from sick_report import ADAPT_S, Result
 from stage import Stage
 from steady import ROLES, TRANSACTIONAL, Steady
 
-SECONDS, MAX_PAUSE_S = 180, 5
+SECONDS, MAX_PAUSE_S, TIMEOUT_MARGIN_S = 180, 5, 2
 TARGETS = ("controller", "other")
 SAMPLE_S = 0.2
 FIND_COORDINATOR, LIST_OFFSETS = 10, 2
@@ -46,6 +46,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--target", choices=TARGETS, help="the sick node (default: each in turn)")
     group.add_argument("--max-pause", type=float, metavar="SECONDS",
                        help="the target for the longest pause (default: %d)" % MAX_PAUSE_S)
+    group.add_argument("--timeout-margin", type=float, metavar="SECONDS",
+                       help="how much longer than a client's own timeout a pause may last "
+                            "(default: %d)" % TIMEOUT_MARGIN_S)
     group.add_argument("--save", metavar="FILE", help="write the results to this JSON file")
     group.add_argument("--table", nargs="+", metavar="FILE",
                        help="print saved results as Markdown, with a column for each file, and end")
@@ -56,8 +59,9 @@ def complete(parser: argparse.ArgumentParser, options: argparse.Namespace) -> No
         if not os.path.isfile(path):
             parser.error("--table: there is no file %s" % path)
     if options.sick is None:
-        if options.target or options.save or options.max_pause is not None:
-            parser.error("--target, --max-pause and --save are for --sick")
+        if (options.target or options.save or options.max_pause is not None or
+                options.timeout_margin is not None):
+            parser.error("--target, --max-pause, --timeout-margin and --save are for --sick")
         return
     options.sick = list(dict.fromkeys(options.sick or FAULTS))
     for name in options.sick:
@@ -67,7 +71,8 @@ def complete(parser: argparse.ArgumentParser, options: argparse.Namespace) -> No
             options.bootstrap or options.rounds or options.remote or options.records or
             options.partitions or options.directories > 1 or options.nodes != 3):
         parser.error("--sick has its own cluster, faults and load; see docs/develop/chaos-sick.md")
-    for name, default in (("seconds", SECONDS), ("jobs", 1), ("max_pause", MAX_PAUSE_S)):
+    for name, default in (("seconds", SECONDS), ("jobs", 1), ("max_pause", MAX_PAUSE_S),
+                          ("timeout_margin", TIMEOUT_MARGIN_S)):
         if getattr(options, name) is None:
             setattr(options, name, default)
         elif getattr(options, name) <= 0:
@@ -280,7 +285,7 @@ def run_fault(options: argparse.Namespace, result: Result) -> Result:
         raise
     except Exception as error:
         result.failures.append(str(error) if isinstance(error, Failed) else traceback.format_exc())
-    result.failures += sick_report.missed_targets(result, options.max_pause)
+    result.failures += sick_report.missed_targets(result, options.max_pause, options.timeout_margin)
     if result.failures:
         sick_report.save(os.path.join(options.work, "result.json"), [result])
     else:

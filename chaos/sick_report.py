@@ -11,7 +11,6 @@ from sick_faults import FAULTS
 from steady import ROLES
 
 ADAPT_S = 20  # after this time of a slow fault, the latency has to be near its earlier value
-TIMEOUT_MARGIN_S = 2
 
 
 @dataclass
@@ -53,13 +52,13 @@ def p99_ms(latencies: Iterable[tuple[float, float]], begin: float, end: float) -
     return round(found[math.ceil(0.99 * len(found)) - 1] * 1000, 1) if found else None
 
 
-def missed_targets(result: Result, max_pause_s: float) -> Iterator[str]:
+def missed_targets(result: Result, max_pause_s: float, margin_s: float) -> Iterator[str]:
     kind = FAULTS[result.fault]
     for library, pauses in result.pauses_s.items():
         limit, why = max_pause_s, ""
         name, seconds = kind.timeouts.get(library, ("", 0))
-        if name and seconds + TIMEOUT_MARGIN_S > limit:
-            limit, why = seconds + TIMEOUT_MARGIN_S, " (%s plus %d s)" % (name, TIMEOUT_MARGIN_S)
+        if name and seconds + margin_s > limit:
+            limit, why = seconds + margin_s, " (%s plus %g s)" % (name, margin_s)
         if kind.has_pause_target and max(pauses.values()) > limit:
             yield "pause: %s waited for %.1f s, and the target is %g s%s" % (
                 library, max(pauses.values()), limit, why)
