@@ -44,10 +44,10 @@ def fetch(connection, topic, partition, offset, max_bytes=64 << 20):
     return data
 
 
-def try_fetch(connection, topic, partition, offset, max_bytes=64 << 20):
+def try_fetch(connection, topic, partition, offset, max_bytes=64 << 20, wait_ms=100):
     """Fetch v4 of one partition: the error code and the bytes of its batches."""
-    body = struct.pack(">iiiib", -1, 100, 1, max_bytes, 0) + struct.pack(">i", 1) + string(topic)
-    body += struct.pack(">iiqi", 1, partition, offset, max_bytes)
+    body = struct.pack(">iiiib", -1, wait_ms, 1, max_bytes, 0) + struct.pack(">i", 1)
+    body += string(topic) + struct.pack(">iiqi", 1, partition, offset, max_bytes)
     answer = request(connection, 1, 4, body)
     at = 4 + 4 + 2 + len(topic) + 4 + 4  # throttle, topics, name, partitions, partition
     error, _, _, aborted = struct.unpack(">hqqi", answer[at:at + 22])

@@ -29,7 +29,7 @@ enum request_outcome {
     REQUEST_REPLY,  /* send `reply` */
     REQUEST_SILENT, /* no response (acks=0) */
     REQUEST_CLOSE,  /* close the connection: the protocol has no better answer */
-    REQUEST_RESET,  /* reset the connection, so that the client retries at another node */
+    REQUEST_RESET,  /* end the connection, so that the client retries at another node */
     REQUEST_LAST,   /* send `reply`, then close the connection */
 };
 

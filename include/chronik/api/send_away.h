@@ -5,14 +5,14 @@
  * must still be able to read committed records. So the node serves each connection for as long as
  * it has something to give, and then makes the client look elsewhere:
  *
- *   - Connections with a waiting request are reset (server_send_away()).
- *   - For five sessions, franz-go gets a reset instead of metadata, as from a dead node.
+ *   - Connections with a waiting request are closed (server_send_away()).
+ *   - For five sessions, franz-go loses its connection instead of getting metadata.
  *   - A fetch is refused if the previous fetch of its connection found no records. Fetch sessions
  *     are not used, so that the refusal names every partition.
  *   - After a refusal, or after a connection's first second, Metadata names no leader in place of
  *     this node, and closes the connection.
  *   - FindCoordinator never names this node, and InitProducerId gives no id. After a connection's
- *     first second, both reset the connection.
+ *     first second, both close the connection.
  *   - Metadata names another node as the controller.
  *
  * A client that finds no other node returns on a new connection, and can read again. A node that

@@ -39,10 +39,16 @@ void conn_abort(struct conn *conn)
     stream_close(conn->stream);
 }
 
-void conn_reset(struct conn *conn)
+/* TCP repeats a lost FIN, whereas a client that misses a reset waits for its request timeout. But
+ * after a FIN before the first response, franz-go suspects a missing login and fails the request. */
+void conn_send_away(struct conn *conn)
 {
     conn_pause(conn, PAUSE_CLOSING);
-    stream_reset(conn->stream);
+    if (conn->has_replied && stream_queued(conn->stream) == 0) {
+        stream_close(conn->stream);
+    } else {
+        stream_reset(conn->stream);
+    }
 }
 
 void conn_close_bad_frame(struct conn *conn, const char *what, const struct request_header *header)

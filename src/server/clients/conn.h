@@ -60,6 +60,7 @@ struct conn {
     bool is_reserved;             /* accepted above the limit, into a reserved slot (accept.c) */
     bool is_operator;             /* keeps its reserved slot */
     struct holder_entry held;     /* its regular slot, from the login on */
+    bool has_replied;             /* to a request other than ApiVersions */
     bool half_closed;             /* the client has closed its side, and awaits no reply */
 
     struct framing framing;
@@ -217,9 +218,8 @@ void conn_abort(struct conn *conn);
 /* The same, with a rate-limited line about `what`. `header` may be NULL. */
 void conn_close_bad_frame(struct conn *conn, const char *what, const struct request_header *header);
 
-/* Like conn_abort(), but the client sees a reset. If a connection ends in order before its first
- * response, franz-go suspects a missing login and fails the request. */
-void conn_reset(struct conn *conn);
+/* Closes the connection without a response, so that the client retries at another node. */
+void conn_send_away(struct conn *conn);
 
 /* Stops reading for `ns`, which does not count as idle time; conn_unmute() ends that early. */
 void conn_mute(struct conn *conn, uint64_t ns);

@@ -386,6 +386,7 @@ static enum request_outcome conn_take_replies(struct conn *conn, struct chain *o
             conn->client.last_error_ns = loop_now_ns(conn->server->loop);
         }
         outcome = request->outcome;
+        conn->has_replied |= replies && request->header.api_key != API_VERSIONS;
         list_remove(&request->link);
         conn->n_requests--;
         conn->n_exclusive -= request_is_pipelined(request) ? 0 : 1;
@@ -441,7 +442,7 @@ bool conn_send_replies(struct conn *conn)
         return false;
     }
     if (outcome == REQUEST_RESET) {
-        conn_reset(conn);
+        conn_send_away(conn);
         return false;
     }
     if (outcome == REQUEST_LAST) {

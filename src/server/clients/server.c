@@ -125,7 +125,7 @@ void server_send_away(struct server *server)
         const struct request *request =
             first != NULL ? container_of(first, struct request, link) : NULL;
         if (request != NULL && request->entry != NULL && (request->entry->flags & API_LED) != 0) {
-            conn_reset(conn);
+            conn_send_away(conn);
         }
     }
 }
