@@ -40,7 +40,7 @@ void conn_abort(struct conn *conn)
 }
 
 /* TCP repeats a lost FIN, whereas a client that misses a reset waits for its request timeout. But
- * after a FIN before the first response, franz-go suspects a missing login and fails the request. */
+ * franz-go takes a FIN before the first response for a missing login, and fails the request. */
 void conn_send_away(struct conn *conn)
 {
     conn_pause(conn, PAUSE_CLOSING);
