@@ -44,6 +44,12 @@ static struct follower *isr_find(const struct partition *p, int32_t broker)
     return NULL;
 }
 
+static uint64_t isr_setting_ns(const struct replicas *r, enum broker_setting setting)
+{
+    struct config_layers config = config_layers_of(meta_image(r->meta), r->node_id, r->file);
+    return ms_to_ns(config_number(&config, setting));
+}
+
 /* ---- following the metadata -------------------------------------------------------------------*/
 
 static struct follower follower_init(const struct partition *p, int32_t broker)
@@ -104,6 +110,13 @@ static void isr_rebuild(struct partition *p, const struct image_partition *state
     free(isr->followers);
     isr->followers = followers;
     isr->n_followers = n;
+}
+
+void isr_take_over(struct partition *p)
+{
+    check(p->role == PARTITION_BECOMING);
+    p->isr.former_lease_end_ns = loop_now_ns(p->replicas->loop) +
+                                 isr_setting_ns(p->replicas, SETTING_BROKER_SESSION_TIMEOUT_MS);
 }
 
 void isr_follow(struct partition *p, const struct image_partition *state, bool new_epoch)
@@ -322,15 +335,22 @@ static void queue_proposal(struct partition *p)
     }
 }
 
+/* A member that has not fetched in this epoch may be the former leader. Nothing is committed
+ * without that member while it could still serve clients from its own state (rule 12). */
+static bool may_still_lead(const struct partition *p, const struct follower *f, uint64_t now)
+{
+    return f->broker_epoch == -1 && now < p->isr.former_lease_end_ns;
+}
+
 static bool lags(const struct partition *p, const struct follower *f, uint64_t now, uint64_t limit)
 {
-    return f->in_isr && f->durable_end < log_end(p->log) && f->caught_up_ns + limit < now;
+    return f->in_isr && f->durable_end < log_end(p->log) && f->caught_up_ns + limit < now &&
+           !may_still_lead(p, f, now);
 }
 
 static uint64_t lag_limit(const struct replicas *r)
 {
-    struct config_layers config = config_layers_of(meta_image(r->meta), r->node_id, r->file);
-    return ms_to_ns(config_number(&config, SETTING_REPLICA_LAG_TIME_MAX_MS));
+    return isr_setting_ns(r, SETTING_REPLICA_LAG_TIME_MAX_MS);
 }
 
 /* Fills in the set to propose; returns false if no proposal is needed. */

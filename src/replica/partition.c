@@ -424,7 +424,9 @@ static void partition_lead(struct partition *p, const struct image_partition *st
         fetcher_unfollow(p);
         leave_role(p, PARTITION_BECOMING);
         begin_epoch(p);
-        if (continues && p->epoch_start != INT64_MAX) {
+        if (!continues) {
+            isr_take_over(p);
+        } else if (p->epoch_start != INT64_MAX) {
             partition_become_leader(p);
         }
     }

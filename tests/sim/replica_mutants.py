@@ -28,6 +28,12 @@ MUTANTS = {
         "return (f->in_isr && f->broker_epoch >= 0) ||",
         "replica-isr_test", "committed_is_what_all_in_sync_replicas_have_durably",
     ),
+    "a-former-leader-leaves-with-its-lease (12)": (
+        "src/replica/isr.c",
+        "f->broker_epoch == -1 && now < p->isr.former_lease_end_ns",
+        "f->broker_epoch == -2 && now < p->isr.former_lease_end_ns",
+        "replica-isr_test", "a_former_leader_stays_a_member_until_its_lease_has_ended",
+    ),
     "commits-below-min-isr (5)": (
         "src/replica/isr.c",
         "    if (!isr_is_large_enough(p)) {\n        return p->high_watermark;",

@@ -48,7 +48,9 @@ struct isr {
     bool proposing;         /* a proposal is pending, or may have been applied */
     bool unknown;           /* a proposal timed out: its members still count */
     int32_t proposed_epoch; /* partition epoch that it was made for */
-    struct list link;       /* in the proposer's queue while it waits to be sent */
+    /* By this time, a former leader has learned of its successor or has lost its lease. */
+    uint64_t former_lease_end_ns;
+    struct list link; /* in the proposer's queue while it waits to be sent */
 };
 
 /* A part of struct replicas: finds the sets that should change, and sends the proposals. */
@@ -66,6 +68,9 @@ void isr_proposer_stop(struct replicas *r);
 
 void isr_init(struct isr *isr);
 void isr_release(struct isr *isr);
+
+/* Notes that this replica begins to lead, and that another replica may have led until now. */
+void isr_take_over(struct partition *p);
 
 /* Applies a change of the metadata. `new_epoch`: a new leadership, which drops followers'
  * reports. */

@@ -302,17 +302,55 @@ static void consent_that_changes_nothing_is_none(void **state)
     end();
 }
 
+/* The default session is 1,500 ms. */
+static void a_former_leader_stays_a_member_until_its_lease_has_ended(void **state)
+{
+    (void)state;
+    begin(1, true);
+    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("300"));
+    run_ms(&fx, 600); /* node 3 never fetches, so it may be the former leader */
+    ((struct image_partition *)partition_metadata(p))->leader_epoch++;
+    tell(&fx, 1); /* this neither ends nor restarts the wait */
+    run_ms(&fx, 700);
+    begins(2, 10);
+    says(2, 10, 10);
+    isr_check_lag(&fx.nodes[1].replicas);
+    run_ms(&fx, 1);
+    assert_int_equal(fx.nodes[1].meta.n_asked, 0);
+    assert_int_equal(p->high_watermark, 0);
+    run_ms(&fx, 400);
+    assert_int_equal(proposal(0)->partition.n_isr, 2);
+    assert_int_equal(proposal(0)->members[1].broker, 2);
+    end();
+}
+
+static void a_member_that_knows_its_leader_gets_only_the_lag_time(void **state)
+{
+    (void)state;
+    begin(1, true);
+    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("300"));
+    begins(2, 10);
+    begins(3, 0);
+    says(2, 10, 10);
+    run_ms(&fx, 320);
+    isr_check_lag(&fx.nodes[1].replicas);
+    run_ms(&fx, 1);
+    assert_int_equal(proposal(0)->partition.n_isr, 2);
+    assert_int_equal(proposal(0)->members[1].broker, 2);
+    end();
+}
+
 static void a_member_that_lags_counts_until_it_has_left(void **state)
 {
     (void)state;
     begin(1, true);
-    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("1000"));
+    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("2000"));
     begins(2, 10);
     says(2, 10, 10); /* node 3 never comes */
     isr_check_lag(&fx.nodes[1].replicas);
     run_ms(&fx, 1);
     assert_int_equal(fx.nodes[1].meta.n_asked, 0); /* it has its time */
-    run_ms(&fx, 1020);
+    run_ms(&fx, 2020);
     isr_check_lag(&fx.nodes[1].replicas);
     run_ms(&fx, 1);
     assert_int_equal(fx.nodes[1].meta.n_asked, 1);
@@ -330,12 +368,12 @@ static void lag_continues_in_the_next_epoch_of_the_same_leader(void **state)
 {
     (void)state;
     begin(1, true);
-    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("1000"));
-    run_ms(&fx, 600); /* node 3 never fetches */
+    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("2000"));
+    run_ms(&fx, 1200); /* node 3 never fetches */
     int32_t epoch = p->leader_epoch;
     ((struct image_partition *)partition_metadata(p))->leader_epoch++;
     tell(&fx, 1);
-    run_ms(&fx, 420);
+    run_ms(&fx, 820);
     assert_int_equal(p->leader_epoch, epoch + 1);
     begins(2, 10);
     says(2, 10, 10);
@@ -564,6 +602,8 @@ int main(void)
         cmocka_unit_test(a_refused_proposal_is_forgotten),
         cmocka_unit_test(a_dead_follower_that_may_have_joined_is_asked_about),
         cmocka_unit_test(consent_that_changes_nothing_is_none),
+        cmocka_unit_test(a_former_leader_stays_a_member_until_its_lease_has_ended),
+        cmocka_unit_test(a_member_that_knows_its_leader_gets_only_the_lag_time),
         cmocka_unit_test(a_member_that_lags_counts_until_it_has_left),
         cmocka_unit_test(lag_continues_in_the_next_epoch_of_the_same_leader),
         cmocka_unit_test(an_idle_time_is_no_lag),
