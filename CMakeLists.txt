@@ -160,10 +160,7 @@ endfunction()
 # Each scenario of a program, which names them with --list: chronik_scenarios(crash run …) makes a
 # test crash/kill9 of `run kill9 …`.
 function(chronik_scenarios group program)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.py ${program})
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources})
-  execute_process(COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${program} --list OUTPUT_VARIABLE list
-                  COMMAND_ERROR_IS_FATAL ANY)
+  chronik_list(list ${program})
   string(REGEX MATCHALL "(^|\n)[a-z0-9_]+" scenarios "${list}")
   foreach(scenario ${scenarios})
     string(STRIP ${scenario} scenario)
@@ -182,6 +179,7 @@ add_subdirectory(packaging)
 
 if(BUILD_TESTING)
   enable_testing()
+  include(tests/support/list_cases.cmake)
   include(tests/system/sanitized.cmake)
   add_subdirectory(chaos)
   add_subdirectory(tests)

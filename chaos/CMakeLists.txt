@@ -19,11 +19,10 @@ chaos_test(life --life --seed 1)
 chaos_test(remote --remote builtin --rounds 3 --seed 1)
 # This seed draws late-data and burst, in a compacted topic.
 chaos_test(realistic --realistic --client system-librdkafka --rounds 2 --seed 160)
-# A busy machine may take longer than the target of five seconds, but not as long as the fault.
-chaos_test(sick --sick kill --target other --client system-librdkafka --seconds 12 --max-pause 10)
+chaos_test(sick --sick kill --target other --client system-librdkafka --seconds 12 --max-pause 5)
+chaos_test(sick_silent --sick silent --target other --client system-librdkafka --seconds 7)
 # Every fault in full. docs/develop/chaos-sick.md explains the longer pauses.
-execute_process(COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run --sick --list OUTPUT_VARIABLE faults
-                COMMAND_ERROR_IS_FATAL ANY)
+chronik_list(faults run --sick)
 string(REGEX MATCHALL "(^|\n)[a-z-]+" faults "${faults}")
 list(TRANSFORM faults STRIP)
 foreach(fault ${faults})
@@ -37,6 +36,15 @@ foreach(fault ${faults})
   endif()
   chaos_test(sick/${fault} --sick ${fault} --jobs 2 --max-pause ${pause} --timeout-margin 5)
   set_tests_properties(chaos/sick/${fault} PROPERTIES RUN_SERIAL TRUE)
+endforeach()
+# Two faults, each pair beside its control.
+set(chaos_pairs --client system-librdkafka --jobs 2 --sick)
+chaos_test(sick_overloaded_then_killed ${chaos_pairs} limited-disk --second kill --target other)
+chaos_test(sick_full_then_slow ${chaos_pairs} full-disk --second slow-processor --target other)
+foreach(fault kill full-disk no-descriptors blocked-port broken-link slow-disk slow-processor
+        slow-link limited-disk limited-link rolling-restart)
+  chaos_test(sick/pairs/${fault} ${chaos_pairs} ${fault} --second)
+  set_tests_properties(chaos/sick/pairs/${fault} PROPERTIES RUN_SERIAL TRUE TIMEOUT 3600)
 endforeach()
 chaos_test(soak --soak --seconds 24 --seed 1)
 chaos_test(soak_long --soak --seconds 1200)

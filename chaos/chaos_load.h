@@ -1,5 +1,5 @@
 /* chaos_load: the load of the chaos tests. Producers and consumers on librdkafka, in one thread,
- * that write down everything they do and are told: the history (docs/develop/chaos-history.md has
+ * that write down everything they do and are told: the history (docs/develop/chaos.md has
  * its format). */
 #ifndef CHRONIK_CHAOS_LOAD_H
 #define CHRONIK_CHAOS_LOAD_H

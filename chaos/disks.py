@@ -19,7 +19,6 @@ from fault import Fault
 if TYPE_CHECKING:
     from stage import Stage
 
-MEBIBYTES = 512
 ENDED_WITH_DISK = 74  # the daemon's exit code
 OFFLINE = "kafka_log_logmanager_offlinelogdirectorycount"
 
@@ -27,11 +26,11 @@ OFFLINE = "kafka_log_logmanager_offlinelogdirectorycount"
 class Disks(contextlib.ExitStack):
     """Ext4 images, by node. Use as a context."""
 
-    def __init__(self, work: str, nodes: Iterable[int], per_node: int, partitions: int) -> None:
+    def __init__(self, work: str, nodes: Iterable[int], per_node: int, mebibytes: int) -> None:
         super().__init__()
         self.work = work
         self.per_node = per_node
-        self.mebibytes = MEBIBYTES + partitions // 4  # for their inodes
+        self.mebibytes = mebibytes
         self.of: dict[int, list[Disk]] = {node: [] for node in nodes}
 
     def __enter__(self) -> Disks:

@@ -37,6 +37,19 @@ struct relay_client {
     char *command; /* the arguments of the running transaction, which its thread frees */
 };
 
+/* The settings of $RELAY_SETTINGS. They are read before the first thread starts. */
+static struct client_setting relay_tuning[SETTINGS_MAX + 1];
+
+static void relay_read_tuning(void)
+{
+    char *rest = getenv("RELAY_SETTINGS");
+    for (size_t n = 0; rest != NULL && rest[0] != '\0'; n++) {
+        check(n < SETTINGS_MAX);
+        relay_tuning[n].name = strsep(&rest, "=");
+        relay_tuning[n].value = strsep(&rest, " ");
+    }
+}
+
 static void relay_spawn(void *(*run)(void *arg), void *arg)
 {
     pthread_t thread;
@@ -118,7 +131,8 @@ static struct relay_producer *relay_open(const struct options *o, const char *id
         { 0 },
     };
     struct relay_producer *p = mem_zalloc(sizeof *p);
-    p->rk = kafka_client_new(RD_KAFKA_PRODUCER, o->bootstrap, settings, NULL, relay_delivered);
+    p->rk =
+        kafka_client_new(RD_KAFKA_PRODUCER, o->bootstrap, settings, relay_tuning, relay_delivered);
     p->log = rd_kafka_queue_new(p->rk);
     check(rd_kafka_set_log_queue(p->rk, p->log) == RD_KAFKA_RESP_ERR_NO_ERROR);
     relay_spawn(relay_poll, p);
@@ -197,7 +211,7 @@ static void relay_consume(struct relay_client *c, const char *argument)
         { "enable.auto.commit", c->is_member ? "true" : "false" },
         { 0 },
     };
-    c->rk = kafka_client_new(RD_KAFKA_CONSUMER, o->bootstrap, settings, NULL, NULL);
+    c->rk = kafka_client_new(RD_KAFKA_CONSUMER, o->bootstrap, settings, relay_tuning, NULL);
     rd_kafka_poll_set_consumer(c->rk);
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
     if (c->is_member) {
@@ -223,7 +237,8 @@ static void *relay_transact(void *arg)
     int32_t partition = (int32_t)strtol(relay_word(&rest), NULL, 10);
     rd_kafka_error_t *error = NULL;
     if (c->rk == NULL) {
-        c->rk = kafka_client_new(RD_KAFKA_PRODUCER, c->options->bootstrap, settings, NULL, NULL);
+        c->rk = kafka_client_new(RD_KAFKA_PRODUCER, c->options->bootstrap, settings, relay_tuning,
+                                 NULL);
         error = rd_kafka_init_transactions(c->rk, -1);
     }
     error = error != NULL ? error : rd_kafka_begin_transaction(c->rk);
@@ -270,6 +285,7 @@ int run_relay(const struct options *o)
     size_t cap_producers = 0, cap_line = 0;
     char *line = NULL;
     setlinebuf(stdout);
+    relay_read_tuning();
     printf("ready librdkafka %s\n", rd_kafka_version_str());
     while (getline(&line, &cap_line, stdin) > 0) {
         char *rest = line;

@@ -20,6 +20,9 @@ These commands give the library its other roles. Each client has a number, like 
 A record is printed as "read CLIENT PARTITION OFFSET ID". The result of a commit, of offsets or of a
 transaction, is "committed CLIENT" or "failed CLIENT TEXT". A client gets its next transaction after
 that result. After a failure, a new producer with the same transactional id takes its place.
+
+$RELAY_SETTINGS has further settings for all clients, as words NAME=VALUE. franz-go has no such
+names, and takes any value as a request for the short timeouts of docs/operate/checklist.md.
 """
 
 import glob

@@ -9,6 +9,7 @@ import functools
 import itertools
 import multiprocessing
 import os
+import re
 import shutil
 import signal
 import struct
@@ -16,26 +17,28 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 import health
 import links
 import relays
 import rounds
+import sick_quiet
 import sick_report
 import wire
 from broker import Failed, Skipped, wait_until
+from fault import Fault
 from network import NEAR
 from running import judge
-from sick_faults import FAULTS, RollingRestart, count_set_aside, is_whole
-from sick_report import ADAPT_S, Result
+from sick_faults import FAULTS, Kind, RollingRestart, count_set_aside, is_whole
+from sick_pair_faults import PAIRED
+from sick_report import ADAPT_S, MAX_PAUSE_S, TARGETS, Result
 from stage import Stage
-from steady import ROLES, TRANSACTIONAL, Steady
+from steady import KINDS, ROLES, TRANSACTIONAL, Steady
 
-SECONDS, MAX_PAUSE_S, TIMEOUT_MARGIN_S = 180, 5, 2
-TARGETS = ("controller", "other")
+SECONDS, TIMEOUT_MARGIN_S = 180, 2
 SAMPLE_S = 0.2
-FIND_COORDINATOR, LIST_OFFSETS = 10, 2
+LIST_OFFSETS = 2
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -49,6 +52,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--timeout-margin", type=float, metavar="SECONDS",
                        help="how much longer than a client's own timeout a pause may last "
                             "(default: %d)" % TIMEOUT_MARGIN_S)
+    group.add_argument("--tune", action="append", default=[], metavar="LIBRARY:NAME=VALUE",
+                       help="a setting of Java's or librdkafka's clients; may be repeated")
+    group.add_argument("--short-timeouts", action="store_true",
+                       help="give all clients the timeouts of chronikctl client-config "
+                            "--short-timeouts, and demand --max-pause of them")
+    group.add_argument("--runs", type=int, metavar="N", help="repeat each fault (default: 1)")
     group.add_argument("--save", metavar="FILE", help="write the results to this JSON file")
     group.add_argument("--table", nargs="+", metavar="FILE",
                        help="print saved results as Markdown, with a column for each file, and end")
@@ -60,23 +69,34 @@ def complete(parser: argparse.ArgumentParser, options: argparse.Namespace) -> No
             parser.error("--table: there is no file %s" % path)
     if options.sick is None:
         if (options.target or options.save or options.max_pause is not None or
-                options.timeout_margin is not None):
-            parser.error("--target, --max-pause, --timeout-margin and --save are for --sick")
+                options.timeout_margin is not None or options.tune or options.short_timeouts or
+                options.runs is not None):
+            parser.error("--target, --max-pause, --timeout-margin, --tune, --short-timeouts, "
+                         "--runs and --save are for --sick")
         return
-    options.sick = list(dict.fromkeys(options.sick or FAULTS))
+    known = FAULTS if options.second is None else PAIRED
+    options.sick = list(dict.fromkeys(options.sick or known))
     for name in options.sick:
-        if name not in FAULTS:
+        if name not in known:
             parser.error("no fault %s; see --sick --list" % name)
     if (options.scenario or options.realistic or options.operator or options.life or
             options.bootstrap or options.rounds or options.remote or options.records or
             options.partitions or options.directories > 1 or options.nodes != 3):
         parser.error("--sick has its own cluster, faults and load; see docs/develop/chaos-sick.md")
     for name, default in (("seconds", SECONDS), ("jobs", 1), ("max_pause", MAX_PAUSE_S),
-                          ("timeout_margin", TIMEOUT_MARGIN_S)):
+                          ("timeout_margin", TIMEOUT_MARGIN_S), ("runs", 1)):
         if getattr(options, name) is None:
             setattr(options, name, default)
         elif getattr(options, name) <= 0:
             parser.error("--%s takes a positive number" % name.replace("_", "-"))
+    for setting in options.tune:
+        if not re.fullmatch(r"(java|(system-)?librdkafka):[\w.]+=[^ ]+", setting):
+            parser.error("--tune takes java, librdkafka or system-librdkafka, then :NAME=VALUE")
+    if (options.second is None and any(FAULTS[name].is_silence for name in options.sick) and
+            options.client and not any("librdkafka" in name for name in options.client)):
+        parser.error("silent and frozen need a librdkafka, whose producer feeds the consumers")
+    if options.short_timeouts and options.kafka:
+        parser.error("--short-timeouts asks a cluster of chronikd; use --tune with --kafka")
     if options.save and not os.access(os.path.dirname(options.save) or ".", os.W_OK):
         parser.error("--save: cannot write to the directory of %s" % options.save)
 
@@ -87,10 +107,7 @@ def complete(parser: argparse.ArgumentParser, options: argparse.Namespace) -> No
 def find_coordinator(stage: Stage, role: str, name: str) -> int:
     def ask() -> int:
         with stage.cluster.connect(1) as connection:
-            answer = wire.Reader(wire.request(connection, FIND_COORDINATOR, 1,
-                                              wire.string(name) + bytes([role == "transaction"])))
-        error, _ = answer.take("ih")[1], answer.string()
-        return 0 if error else int(answer.take("i"))
+            return max(0, sick_quiet.find_coordinator(name, role == "transaction", connection))
     return int(wait_until(ask, 30, "%s has a coordinator" % name, 0.1))
 
 
@@ -122,11 +139,12 @@ def is_stable(stage: Stage) -> bool:
 
 
 @contextlib.contextmanager
-def following_leaders(stage: Stage, result: Result, begin: float) -> Iterator[None]:
+def following_leaders(stage: Stage, topic: str, result: Result, begin: float) -> Iterator[None]:
     """Notes each change of a leader or an ISR. The newest leader epoch of any node counts, and the
     ISR is taken from its leader, because the other nodes may have older metadata."""
-    known = stage.cluster.partitions(stage.topic)
+    known = stage.cluster.partitions(topic)
     changes: collections.Counter[int] = collections.Counter()
+    departures: collections.Counter[tuple[int, int]] = collections.Counter()
     leaders = {index: p["leader"] for index, p in known.items()}  # the last that was not -1
     over, lock = threading.Event(), threading.Lock()
 
@@ -137,6 +155,10 @@ def following_leaders(stage: Stage, result: Result, begin: float) -> Iterator[No
             known[index] = new
             result.moves.append("%.1f s: partition %d has leader %d, epoch %d and ISR %s" % (
                 time.monotonic() - begin, index, new["leader"], new["epoch"], sorted(new["isr"])))
+            for gone in set(old["isr"]) - set(new["isr"]):
+                departures[gone, index] += 1
+                result.departures[str(gone)] = max(departures[gone, index],
+                                                   result.departures.get(str(gone), 0))
             if new["leader"] not in (-1, leaders[index]):
                 leaders[index] = new["leader"]
                 changes[index] += 1
@@ -146,9 +168,9 @@ def following_leaders(stage: Stage, result: Result, begin: float) -> Iterator[No
         while not over.wait(SAMPLE_S):
             with contextlib.suppress(OSError), stage.cluster.connect(node) as connection:
                 while not over.wait(SAMPLE_S):
-                    topics = wire.metadata(connection, [stage.topic])["topics"]
+                    topics = wire.metadata(connection, [topic])["topics"]
                     with lock:
-                        for index, partition in topics.get(stage.topic, {}).items():
+                        for index, partition in topics.get(topic, {}).items():
                             see(node, index, partition)
 
     for node in stage.nodes:
@@ -162,16 +184,30 @@ def following_leaders(stage: Stage, result: Result, begin: float) -> Iterator[No
 # ---- one fault ----------------------------------------------------------------------------------
 
 
-def start(stage: Stage, result: Result) -> Steady:
+def create_topic(stage: Stage, name: str, n_partitions: int, configs: Mapping[str, str]) -> None:
+    """The nodes lead the partitions in turn."""
+    replicas = [[(first + i) % 3 + 1 for i in range(3)] for first in range(n_partitions)]
+    with stage.cluster.connect(1) as connection:
+        error = wire.create_topic(connection, name, replicas, -1, configs, timeout_ms=25000)
+    if error != 0:
+        raise Failed("the topic %s was not created: error %d" % (name, error))
+
+
+def tune(stage: Stage, library: str, command: relays.Command) -> relays.Command:
+    options = stage.options
+    settings = [word.partition(":")[2] for word in options.tune if word.startswith(library + ":")]
+    if options.short_timeouts:
+        file = links.execute(options.ctl, "-b", stage.bootstrap, "client-config",
+                             "--short-timeouts", *["--librdkafka"] * ("librdkafka" in library))
+        settings += [line for line in file.splitlines() if "timeout" in line]
+    return lambda *where: ["env", "RELAY_SETTINGS=" + " ".join(settings), *command(*where)]
+
+
+def start(stage: Stage, result: Result, configs: Mapping[str, str]) -> Steady:
     cluster, options = stage.cluster, stage.options
     cluster.start()
     wait_until(lambda: is_whole(cluster), 60, "all nodes are registered", 0.2)
-    replicas = [[(first + i) % 3 + 1 for i in range(3)] for first in range(TRANSACTIONAL.stop)]
-    with cluster.connect(1) as connection:
-        error = wire.create_topic(connection, stage.topic, replicas, -1, FAULTS[result.fault].topic,
-                                  timeout_ms=25000)
-    if error != 0:
-        raise Failed("the topic was not created: error %d" % error)
+    create_topic(stage, stage.topic, TRANSACTIONAL.stop, configs)
     for role in ("group", "transaction"):
         find_coordinator(stage, role, "first")
     wait_until(lambda: is_whole(cluster), 60, "all replicas are in sync", 0.2)
@@ -180,8 +216,9 @@ def start(stage: Stage, result: Result) -> Steady:
     result.node = controller if result.target == "controller" else controller % 3 + 1
     load = Steady(options.load, stage.bootstrap, options.work)
     stage.callback(load.kill_producers)
-    load.begin(relays.prepare(options), stage.network.inside(NEAR),
-               functools.partial(place, stage, result.node))
+    commands = {library: tune(stage, library, command)
+                for library, command in relays.prepare(options).items()}
+    load.begin(commands, stage.network.inside(NEAR), functools.partial(place, stage, result.node))
     return load
 
 
@@ -201,9 +238,15 @@ def measure(load: Steady, result: Result, before: float, begin: float, healed: f
     for library in load.libraries:
         pauses = {stream: sick_report.longest_pause(times, begin, end)
                   for stream, times in load.served.items() if stream.library == library}
-        result.pauses_s[library] = {role: round(max(
-            pause[0] for stream, pause in pauses.items() if stream.role == role), 2)
-            for role in ROLES}
+        is_silence = FAULTS[result.fault].is_silence
+        columns = {stream: stream.kind if is_silence else stream.role for stream in pauses}
+        result.pauses_s[library] = {column: round(max(
+            pause[0] for stream, pause in pauses.items() if columns[stream] == column), 2)
+            for column in (KINDS if is_silence else ROLES) if column in columns.values()}
+        if is_silence:
+            result.pauses_s[library]["healthy"] = round(max(
+                pause[0] for stream, pause in pauses.items() if stream.role in ROLES[:2] and
+                not stream.detail.endswith("partition %d" % (result.node - 1))), 2)
         worst = max(pauses, key=pauses.__getitem__)
         result.longest[library] = "%s, from %.1f s on" % (worst, pauses[worst][1] - begin)
         result.errors[library] = dict(load.failures[library])
@@ -215,6 +258,26 @@ def measure(load: Steady, result: Result, before: float, begin: float, healed: f
             result.p99_during_ms[library] = sick_report.p99_ms(latencies, begin + ADAPT_S, healed)
 
 
+def recover(stage: Stage, load: Steady, result: Result, faults: Sequence[Fault]) -> None:
+    cluster, healed = stage.cluster, time.monotonic()
+    for node, broker in cluster.nodes.items():
+        if broker.process and not broker.alive():
+            result.notes.append("Node %d ended by itself, with code %d." % (
+                node, broker.process.returncode))
+            if all(node not in fault.nodes for fault in faults) or broker.process.returncode < 0:
+                result.failures.append("crash: see " + broker.output_path)
+    for fault in faults:
+        fault.heal()
+    stage.health.restart(any(fault.cuts_clients() for fault in faults))
+    for broker in cluster.nodes.values():
+        if not broker.alive():
+            broker.launch()
+    wait_until(lambda: is_whole(cluster), rounds.SETTLE_S, "all replicas are in sync", 0.2)
+    result.notes.append("All replicas were in sync %.1f s after the fault." % (
+        time.monotonic() - healed))
+    load.wait_for_progress(rounds.SETTLE_S)
+
+
 def suffer(stage: Stage, load: Steady, result: Result) -> None:
     """Measures from the beginning of the fault until the cluster is whole again."""
     cluster, kind = stage.cluster, FAULTS[result.fault]
@@ -223,29 +286,16 @@ def suffer(stage: Stage, load: Steady, result: Result) -> None:
     time.sleep(max(result.seconds / 6, 4) if kind.is_slow else 0)
     check_placement(stage, load, result)
     fault = kind.fault(stage, [result.node])
+    fault.seconds = result.seconds
     set_aside = {node: (broker.starts, count_set_aside(broker))
                  for node, broker in cluster.nodes.items()}
     begin, healed = time.monotonic(), float("inf")
     try:
-        with following_leaders(stage, result, begin):
+        with following_leaders(stage, stage.topic, result, begin):
             fault.inflict()
             time.sleep(max(0, begin + result.seconds - time.monotonic()))
             healed = time.monotonic()
-            for node, broker in cluster.nodes.items():
-                if broker.process and not broker.alive():
-                    result.notes.append("Node %d ended by itself, with code %d." % (
-                        node, broker.process.returncode))
-                    if node != result.node or broker.process.returncode < 0:
-                        result.failures.append("crash: see " + broker.output_path)
-            fault.heal()
-            stage.health.restart(fault.cuts_clients())
-            for broker in cluster.nodes.values():
-                if not broker.alive():
-                    broker.launch()
-            wait_until(lambda: is_whole(cluster), rounds.SETTLE_S, "all replicas are in sync", 0.2)
-            result.notes.append("All replicas were in sync %.1f s after the fault." % (
-                time.monotonic() - healed))
-            load.wait_for_progress(rounds.SETTLE_S)
+            recover(stage, load, result, [fault])
     finally:
         measure(load, result, before, begin, healed)
         answers = [(at - begin, answer) for at, answer in stage.health.answers
@@ -261,19 +311,20 @@ def suffer(stage: Stage, load: Steady, result: Result) -> None:
         result.set_aside += count_set_aside(cluster[node]) - n * (cluster[node].starts == starts)
 
 
-def run_fault(options: argparse.Namespace, result: Result) -> Result:
-    """Runs in a process of its own. Only a failure keeps the data."""
+def run_on_stage(stage: Stage, result: Result, kinds: Sequence[Kind],
+                 script: Callable[[Stage, Steady, Result], None]) -> None:
+    """Runs in a process of its own. Adds each failure to the result."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent sends SIGTERM then
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # thaws and unmounts on the way out
-    options.work = os.path.join(options.work, "%s.%s" % (result.fault, result.target))
-    os.makedirs(options.work)
-    needs_disks = FAULTS[result.fault].fault.needs == "disks"
+    os.makedirs(stage.options.work)
+    stage.needed = ["disks"] * any(kind.fault.needs == "disks" for kind in kinds) + ["network"]
     try:
-        with Stage(options, (), ["disks"] * needs_disks + ["network"]) as stage:
-            load = start(stage, result)
+        with stage:
+            load = start(stage, result, dict(pair for kind in kinds for pair in kind.topic.items()))
             try:
-                with health.checking(stage, load, stage.network.inside(NEAR), asks_always=True):
-                    suffer(stage, load, result)
+                with health.checking(stage, load, stage.network.inside(NEAR),
+                                     asks_always=not result.second):
+                    script(stage, load, result)
                 rounds.see_nothing_fatal(stage.cluster)
             except Failed as failure:
                 result.failures.append(str(failure))
@@ -285,7 +336,15 @@ def run_fault(options: argparse.Namespace, result: Result) -> Result:
         raise
     except Exception as error:
         result.failures.append(str(error) if isinstance(error, Failed) else traceback.format_exc())
-    result.failures += sick_report.missed_targets(result, options.max_pause, options.timeout_margin)
+
+
+def run_fault(options: argparse.Namespace, result: Result) -> Result:
+    """Only a failure keeps the data."""
+    options.work = os.path.join(options.work, "%s.%s%s" % (
+        result.fault, result.target, ".%d" % result.run if result.run else ""))
+    run_on_stage(Stage(options), result, [FAULTS[result.fault]], suffer)
+    result.failures += sick_report.missed_targets(result, options.max_pause, options.timeout_margin,
+                                                  options.short_timeouts)
     if result.failures:
         sick_report.save(os.path.join(options.work, "result.json"), [result])
     else:
@@ -298,7 +357,8 @@ def run(options: argparse.Namespace, _: object) -> str:
         raise Skipped("the faults need network namespaces and loop devices: run as root")
     wanted = options.client or relays.LIBRARIES
     options.client = list(relays.prepare(options))
-    cases = [Result(name, target, options.seconds) for name in options.sick
+    cases = [Result(name, target, options.seconds, run=run)
+             for run in range(options.runs) for name in options.sick
              for target in (["all"] if FAULTS[name].hits_all else
                             [options.target] if options.target else TARGETS)]
     results: list[Result] = []

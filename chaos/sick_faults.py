@@ -1,4 +1,4 @@
-"""The faults of --sick, and its controls. Each lasts for --seconds, with fixed parameters.
+"""The faults of --sick, and its controls. Each lasts for its `seconds`, with fixed parameters.
 
 A fault that needs work all the time does that work in inflict(), and returns when its time is over.
 The runner starts the nodes that have ended after heal()."""
@@ -32,7 +32,7 @@ ROLLING = {"segment.ms": "5000"}
 
 def laps(fault: Fault) -> Iterator[int]:
     """Counts from 0 while the fault lasts."""
-    end = time.monotonic() + fault.stage.options.seconds
+    end = time.monotonic() + (fault.seconds or 0)
     return itertools.takewhile(lambda _: time.monotonic() < end, itertools.count())
 
 
@@ -161,6 +161,18 @@ class AllLargePackets(LargePackets):
     sides = ("all",)
 
 
+class Silent(CutOff):
+    name = "silent"
+    sides = ("all",)
+
+
+class Frozen(nemesis.Pause):
+    name = "frozen"
+
+    def cuts_clients(self) -> bool:
+        return True
+
+
 class BlockedPort(CutOff):
     match = ("--dport", "9093")
 
@@ -276,6 +288,12 @@ REQUEST_TIMEOUTS = {"system-librdkafka": ("socket.timeout.ms", 60),
                     "java": ("request.timeout.ms", 30),
                     "franz-go": ("ProduceRequestTimeout and RequestTimeoutOverhead", 20)}
 
+# By library: the clients that the survivors move away from a silent node (steady.Stream.kind).
+REROUTED_LIBRDKAFKA = ("idempotent", "consumer", "group")
+REROUTED = {"system-librdkafka": REROUTED_LIBRDKAFKA,
+            "librdkafka": (*REROUTED_LIBRDKAFKA, "group*"),
+            "java": ("consumer", "group")}
+
 
 @dataclass
 class Kind:
@@ -285,6 +303,7 @@ class Kind:
     runs_alone: bool = False  # it would disturb other clusters on the machine
     is_slow: bool = False  # the latency is judged
     has_pause_target: bool = True
+    is_silence: bool = False  # only the clients of REROUTED have a target
     max_leader_changes: int | None = None
     moves_nothing: bool = False  # no leader and no ISR may change
     sets_none_aside: bool = False
@@ -294,6 +313,8 @@ class Kind:
 
 FAULTS = {
     "kill": Kind(nemesis.Kill, "the node gets SIGKILL, and stays down"),
+    "silent": Kind(Silent, "all packets to and from the node are dropped", is_silence=True),
+    "frozen": Kind(Frozen, "the node gets SIGSTOP", is_silence=True),
     "full-disk": Kind(disks.FullDisk, "the disk has no free block"),
     "no-inodes": Kind(NoInodes, "the disk has no free inode", topic=ROLLING),
     "no-descriptors": Kind(NoDescriptors, "the node has no free file descriptor", topic=ROLLING),

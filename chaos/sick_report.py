@@ -4,12 +4,15 @@ import bisect
 import json
 import math
 import os
+import statistics
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 
-from sick_faults import FAULTS
-from steady import ROLES
+from sick_faults import FAULTS, REROUTED
+from steady import KINDS, ROLES
 
+MAX_PAUSE_S = 5
+TARGETS = ("controller", "other")
 ADAPT_S = 20  # after this time of a slow fault, the latency has to be near its earlier value
 
 
@@ -21,6 +24,9 @@ class Result:
     fault: str
     target: str
     seconds: int
+    second: str = ""  # the second event of a pair
+    is_control: bool = False  # of a pair
+    run: int = 0  # of --runs
     node: int = 0
     pauses_s: dict[str, dict[str, float]] = field(default_factory=dict)  # then by role
     longest: dict[str, str] = field(default_factory=dict)  # describes the longest pause
@@ -28,6 +34,7 @@ class Result:
     p99_during_ms: dict[str, float | None] = field(default_factory=dict)
     errors: dict[str, dict[str, int]] = field(default_factory=dict)  # that the application saw
     leader_changes: int = 0  # of the partition that had the most
+    departures: dict[str, int] = field(default_factory=dict)  # the most from one ISR, by node
     moves: list[str] = field(default_factory=list)  # the changes of leaders and ISRs
     set_aside: int = 0
     status: list[str] = field(default_factory=list)
@@ -37,7 +44,7 @@ class Result:
 
     @property
     def name(self) -> str:
-        return "%s (%s)" % (self.fault, self.target)
+        return "%s (%s)" % (" + ".join(filter(None, (self.fault, self.second))), self.target)
 
 
 def longest_pause(times: Sequence[float], begin: float, end: float) -> tuple[float, float]:
@@ -52,14 +59,17 @@ def p99_ms(latencies: Iterable[tuple[float, float]], begin: float, end: float) -
     return round(found[math.ceil(0.99 * len(found)) - 1] * 1000, 1) if found else None
 
 
-def missed_targets(result: Result, max_pause_s: float, margin_s: float) -> Iterator[str]:
+def missed_targets(result: Result, max_pause_s: float, margin_s: float,
+                   has_short_timeouts: bool = False) -> Iterator[str]:
     kind = FAULTS[result.fault]
     for library, pauses in result.pauses_s.items():
+        if kind.is_silence and not has_short_timeouts:
+            pauses = {client: pauses[client] for client in REROUTED.get(library, ())}
         limit, why = max_pause_s, ""
         name, seconds = kind.timeouts.get(library, ("", 0))
         if name and seconds + margin_s > limit:
             limit, why = seconds + margin_s, " (%s plus %g s)" % (name, margin_s)
-        if kind.has_pause_target and max(pauses.values()) > limit:
+        if kind.has_pause_target and max(pauses.values(), default=0) > limit:
             yield "pause: %s waited for %.1f s, and the target is %g s%s" % (
                 library, max(pauses.values()), limit, why)
         before, during = result.p99_before_ms.get(library), result.p99_during_ms.get(library)
@@ -81,11 +91,13 @@ def figure(ms: float | None) -> str:
 def describe(result: Result) -> Iterator[str]:
     yield "%s, node %d, %d s: %s" % (result.name, result.node, result.seconds,
                                      FAULTS[result.fault].what)
+    columns = KINDS if FAULTS[result.fault].is_silence else ROLES
     if result.pauses_s:
-        yield "  %-18s%s%s" % ("longest pause, s", "".join("%12s" % role for role in ROLES),
+        yield "  %-18s%s%s" % ("longest pause, s", "".join("%13s" % name for name in columns),
                                "   p99 before, from %d s on" % ADAPT_S * bool(result.p99_before_ms))
     for library, pauses in result.pauses_s.items():
-        line = "  %-18s%s" % (library, "".join("%12.1f" % pauses[role] for role in ROLES))
+        line = "  %-18s%s" % (library, "".join("%13.1f" % pauses[name] if name in pauses else
+                                               "%13s" % "-" for name in columns))
         if result.p99_before_ms:
             line += "%10s ms, %s ms" % (figure(result.p99_before_ms[library]),
                                         figure(result.p99_during_ms[library]))
@@ -105,12 +117,40 @@ def save(path: str, results: Iterable[Result]) -> None:
         print(json.dumps([asdict(result) for result in results], indent=1), file=file)
 
 
+def read(path: str) -> list[Result]:
+    with open(path) as file:
+        return [Result(**fields) for fields in json.load(file)]
+
+
+def silences(paths: Sequence[str], titles: Sequence[str]) -> Iterator[str]:
+    """A row for each kind of client and each target, over all runs of the silent faults."""
+    rows: dict[tuple[str, str], list[list[float]]] = {}
+    for column, path in enumerate(paths):
+        for result in read(path):
+            if not result.second and FAULTS[result.fault].is_silence:
+                for library, pauses in result.pauses_s.items():
+                    for kind, seconds in pauses.items():
+                        cells = rows.setdefault((library, kind), [[] for _ in 2 * list(paths)])
+                        cells[2 * column + (result.target != "controller")].append(seconds)
+
+    def cell(found: Sequence[float]) -> str:
+        if len(found) <= 1:
+            return "%.1f" % found[0] if found else "-"
+        return "%.1f (%d of %d)" % (statistics.median(found),
+                                    sum(seconds <= MAX_PAUSE_S for seconds in found), len(found))
+    if rows:
+        heads = ["%s, %s" % (title, target) for title in titles for target in TARGETS]
+        yield from ("The median pause in seconds beside a silent node, and the runs within %d "
+                    "seconds:" % MAX_PAUSE_S, "", "| library | client | %s |" % " | ".join(heads),
+                    "|---" * (len(heads) + 2) + "|")
+        for (library, kind), cells in rows.items():
+            yield "| %s | %s | %s |" % (library, kind, " | ".join(map(cell, cells)))
+        yield ""
+
+
 def markdown(paths: Sequence[str]) -> Iterator[str]:
     """Each file is a column, with the file's name as its title."""
-    columns = []
-    for path in paths:
-        with open(path) as file:
-            columns.append({r.name: r for r in (Result(**fields) for fields in json.load(file))})
+    columns = [{r.name: r for r in read(path) if not r.second} for path in paths]
     titles = [os.path.basename(path).removesuffix(".json") for path in paths]
     results = [result for column in columns for result in column.values()]
     libraries = list(dict.fromkeys(library for result in results for library in result.pauses_s))
@@ -137,6 +177,7 @@ def markdown(paths: Sequence[str]) -> Iterator[str]:
 
     order = " / ".join(libraries)
     yield from table("The longest pause in seconds, of %s:" % order, results, pauses)
+    yield from silences(paths, titles)
     yield from table("The p99 of acknowledgements in ms, before the fault and from its %dth second "
                      "on, of %s:" % (ADAPT_S, order),
                      (result for result in results if FAULTS[result.fault].is_slow), latencies)

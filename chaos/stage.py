@@ -60,8 +60,9 @@ class Stage(contextlib.ExitStack):
         self.lost_votes: Sequence[int] = ()  # of the node whose disk was lost last
         self.healing = contextlib.ExitStack()  # undoes the current fault of a link
         self.health = health.Rule()
+        self.disk_mebibytes = 512 + options.partitions // 4  # for their inodes
         if options.sick:
-            self.settings = {}
+            self.settings = dict(setting.split("=", 1) for setting in options.set)
 
     def __enter__(self) -> Stage:
         try:
@@ -75,7 +76,7 @@ class Stage(contextlib.ExitStack):
         work, program = self.options.work, "true" if self.options.kafka else self.options.binary
         # Disks first: mounts of a namespace of our own, in which the network's are made then.
         self._add("disks", lambda: self.enter_context(
-            Disks(work, self.nodes, self.options.directories, self.options.partitions)))
+            Disks(work, self.nodes, self.options.directories, self.disk_mebibytes)))
         self._add("network", self._make_network)
         self._add("clocks", lambda: Clocks(work, self.nodes, program))
         self._add("strace", find_strace)

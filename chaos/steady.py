@@ -16,6 +16,10 @@ from relays import Command
 
 PLAIN, TRANSACTIONAL = range(3), range(3, 6)  # partitions; each node leads one of each kind
 ROLES = ("producer", "consumer", "group", "transaction")
+# A star marks a client whose coordinator is the sick node. The last kind has the producers and the
+# consumer again, but only with the partitions that other nodes lead.
+KINDS = ("producer", "idempotent", "consumer", "group", "group*", "transaction", "transaction*",
+         "healthy")
 TICK_S = 0.1  # each producer sends one record in this time
 TRANSACTION_S = 0.5
 SMALL_BYTES, LARGE_BYTES, LARGE_EVERY = 100, 4000, 10  # a large record needs several packets
@@ -30,6 +34,12 @@ class Stream(NamedTuple):
 
     def __str__(self) -> str:
         return "the %s of %s (%s)" % (self.role, self.library, self.detail)
+
+    @property
+    def kind(self) -> str:
+        """One of KINDS."""
+        return ("idempotent" if self.detail.startswith("idempotent") else
+                self.role + "*" * ("-sick-" in self.detail))
 
 
 @dataclass

@@ -22,7 +22,7 @@ TEST_PACKAGES=(
     kcat python3-kafka python3-lz4 python3-snappy python3-zstandard strace dpkg-dev file e2fsprogs
     mount libfaketime clang lld python3-yaml valgrind busybox git openssl iproute2 procps spin
     krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit iptables nftables
-    patchelf xz-utils ca-certificates
+    patchelf xz-utils ca-certificates ntfs-3g
     libmicrohttpd-dev # for the earlier releases that upgrade tests build
 )
 
@@ -47,8 +47,9 @@ THREADS=(
 
 RAFT_VERSION=0.22.1
 
+CACHE=${CHRONIK_CACHE:-~/.cache/chronik}
 # Where scripts/install-test-tools puts the programs of conda-forge.
-TEST_TOOLS=${CHRONIK_CACHE:-~/.cache/chronik}/tools
+TEST_TOOLS=$CACHE/tools
 
 say() {
     printf '==> %s\n' "$*"
@@ -135,10 +136,14 @@ add_backports() {
     apt_get update
 }
 
-# Makes a minimal system from this machine's apt source: new_debian RELEASE FOLDER
+debian_source() {
+    release_uri "$(os_release VERSION_CODENAME)"
+}
+
+# Makes a minimal system from this machine's apt source: new_debian RELEASE FOLDER [OPTION...]
 new_debian() {
-    debootstrap --variant=minbase "$1" "$2" "$(release_uri "$(os_release VERSION_CODENAME)")" \
-        >"$2.log" || { tail -n 5 "$2.log"; die "debootstrap failed"; }
+    debootstrap --variant=minbase "${@:3}" "$1" "$2" "$(debian_source)" >"$2.log" ||
+        { tail -n 5 "$2.log"; die "debootstrap failed"; }
     cp /etc/{resolv.conf,hosts} "$2/etc/"
 }
 
@@ -212,15 +217,45 @@ build_jobs() {
     echo $((cpus < fitting ? cpus : fitting))
 }
 
-# configure NAME [OPTION...]. Warnings are errors only if $CHRONIK_WERROR is ON, as in .ci/run. An
-# empty value leaves the build as it is.
+# is_configured FOLDER -DNAME=VALUE...: CMake saves a compiler's name with its directory.
+is_configured() {
+    local option saved
+    [ -f "$1/build.ninja" ] || return 1
+    for option in "${@:2}"; do
+        option=${option#-D}
+        saved=$(sed -n "s/^${option%%=*}:[A-Z]*=//p" "$1/CMakeCache.txt")
+        [[ $saved = "${option#*=}" || $saved = /*/"${option#*=}" ]] || return 1
+    done
+}
+
+# configure NAME [-DNAME=VALUE...]. CMake runs only if an option or one of its files has changed.
+# Warnings are errors only if $CHRONIK_WERROR is ON, as in .ci/run. An empty value leaves the build
+# as it is.
 configure() {
-    local name=$1 log=$ROOT/build/$1.log werror=${CHRONIK_WERROR-OFF}
-    shift
+    local folder=$ROOT/build/$1 log=$ROOT/build/$1.log werror=${CHRONIK_WERROR-OFF}
+    local options=("-DCHRONIK_CASES=$ROOT/build/cases" "${@:2}")
+    [ -z "$werror" ] || options=("-DCHRONIK_WERROR=$werror" "${options[@]}")
     need_programs cmake ninja
     mkdir -p "$ROOT/build"
-    cmake -S "$ROOT" -B "$ROOT/build/$name" -G Ninja ${werror:+"-DCHRONIK_WERROR=$werror"} "$@" \
-        >"$log" 2>&1 || { cat "$log" >&2; die "cmake failed"; }
+    if is_configured "$folder" "${options[@]}"; then
+        ninja -C "$folder" build.ninja
+    else
+        cmake -S "$ROOT" -B "$folder" -G Ninja "${options[@]}"
+    fi >"$log" 2>&1 || { cat "$log" >&2; die "cmake failed"; }
+}
+
+# The version of build/check names no commit, because each commit would otherwise change all
+# programs.
+configure_check() {
+    local options=(-DCMAKE_BUILD_TYPE=Debug -DCHRONIK_UNITY=ON -DBUILD_TESTING=ON)
+    if [ ! -f "$ROOT/build/check/build.ninja" ]; then
+        ! command -v ccache >/dev/null || options+=(-DCMAKE_C_COMPILER_LAUNCHER=ccache)
+        ! command -v ld.lld >/dev/null || options+=(-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=lld)
+    fi
+    CHRONIK_VERSION=$(sed -n 's/^project(.* VERSION \([0-9.]*\).*/\1/p' "$ROOT/CMakeLists.txt")
+    CHRONIK_VERSION+=+check
+    export CHRONIK_VERSION
+    CHRONIK_WERROR=${CHRONIK_WERROR-} configure check "${options[@]}"
 }
 
 # compile NAME TARGET...

@@ -1,4 +1,4 @@
-/* chaos_check: judges a history (docs/develop/chaos-history.md).
+/* chaos_check: judges a history (docs/develop/chaos.md).
  *
  *     chaos_check [--keys] HISTORY        "-" is the standard input
  *

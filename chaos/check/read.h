@@ -1,4 +1,4 @@
-/* Histories as lines of JSON (docs/develop/chaos-history.md), given to a judge. */
+/* Histories as lines of JSON (docs/develop/chaos.md), given to a judge. */
 #ifndef CHRONIK_CHAOS_READ_H
 #define CHRONIK_CHAOS_READ_H
 

@@ -1,1 +1,1 @@
-"""chaos/run --operator: operators' mistakes on real processes (docs/develop/chaos-operator.md)."""
+"""chaos/run --operator: operators' mistakes on real processes (docs/develop/chaos.md)."""

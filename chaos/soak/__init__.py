@@ -1,1 +1,1 @@
-"""chaos/run --soak: docs/develop/chaos-soak.md."""
+"""chaos/run --soak: docs/develop/chaos.md."""

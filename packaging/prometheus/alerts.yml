@@ -337,7 +337,7 @@ groups:
     annotations:
       summary: "The SAS of {{$labels.instance}} for the container expires in {{$value | humanizeDuration}}"
       description: "Make a new one, and restart the nodes with it, one by one."
-      runbook: docs/operate/azure.md#credentials
+      runbook: docs/operate/object-stores.md#azure-credentials
   - alert: ChronikdRemoteBucketOnHold
     for: 1m
     labels: {severity: critical}
@@ -353,7 +353,7 @@ groups:
     annotations:
       summary: "The backup of the metadata is {{$value | humanizeDuration}} behind"
       description: "A restore would lack the changes since then. chronikctl status names the reason."
-      runbook: docs/operate/restore.md#the-backup
+      runbook: docs/operate/backups.md#the-backup
   - alert: ChronikdRemoteTakenOver
     for: 0m
     labels: {severity: critical}
@@ -361,7 +361,7 @@ groups:
     annotations:
       summary: "Another cluster has taken over the bucket of {{$labels.instance}}"
       description: "A cluster was restored from this one's bucket. Move the clients to one of the two, and stop the other."
-      runbook: docs/operate/restore.md#what-returns
+      runbook: docs/operate/backups.md#what-returns
   - alert: ChronikdMirrorSilent
     for: 5m
     labels: {severity: warning}

@@ -4,8 +4,11 @@ chronik_layer(api
     common.c
     connections.c
     dispatch.c
+    library.c
     long.c
     request.c
+    reroute.c
+    reroute_rule.c
     send_away.c
     table.c
     turns.c
@@ -97,6 +100,7 @@ chronik_layer(api
     handlers/acls.c
     handlers/alter.c
     handlers/group_heartbeat.c
+    handlers/hidden_records.c
     handlers/share_groups.c
     handlers/loggers.c
     handlers/offset_list.c

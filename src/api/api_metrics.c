@@ -165,6 +165,7 @@ void api_metrics(struct api *api, struct metrics *metrics)
 {
     metrics_collector(metrics, collect_requests, api);
     audit_metrics(api, metrics);
+    reroute_metrics(&api->reroute, metrics);
 
     /* Under the names of Apache Kafka's metrics for queues and caches. */
     static const char WAITING[] = "kafka_server_delayedoperationpurgatory_purgatorysize";

@@ -110,12 +110,22 @@ static void topic_set_add(struct topic_set *set, const struct uuid *id)
     set->ids[set->n_added++ % CONNECTION_TOPICS_MAX] = *id;
 }
 
-void connection_note_write(const struct request *request, const struct uuid *topic_id)
+void connection_note_write(const struct request *request, const struct uuid *topic_id,
+                           enum reroute_producer producer)
 {
     struct api_connection *connection = request_connection(request);
     if (connection != NULL) {
         connection->traffic.current.data_ops++;
+        connection->reroute.producer = producer;
         topic_set_add(&connection->written, topic_id);
+    }
+}
+
+void connection_note_refusal(const struct request *request, const struct uuid *topic_id)
+{
+    struct api_connection *connection = request_connection(request);
+    if (connection != NULL) {
+        connection->last_error_topic = *topic_id;
     }
 }
 

@@ -160,6 +160,7 @@ void api_release(struct api *api)
     timer_cancel(&api->ready_timer);
     tokens_release(&api->tokens);
     connections_release(&api->connections);
+    reroute_release(&api->reroute);
     telemetry_release(&api->telemetry);
     free(api->verdicts);
     api->verdicts = NULL;
@@ -246,7 +247,7 @@ static void warn_authorizer_differs(struct api *api, const struct image_broker *
     }
 }
 
-void api_broker_changed(struct api *api, const struct image_broker *broker)
+bool api_broker_changed(struct api *api, const struct image_broker *broker)
 {
     struct api_broker *b = find_broker(api, broker->id);
     if (b == NULL) {
@@ -255,13 +256,16 @@ void api_broker_changed(struct api *api, const struct image_broker *broker)
         b = &api->brokers[api->n_brokers++];
         *b = (struct api_broker){ .id = broker->id };
     }
-    if (b->serves && broker->fenced) {
+    bool has_left = b->serves && broker->fenced;
+    if (has_left) {
         b->left_ns = api->ready ? loop_now_ns(api->loop) : 0; /* 0: replayed history */
     }
     if (!b->serves && !broker->fenced) {
         warn_authorizer_differs(api, broker);
+        reroute_remove_node(api, broker->id);
     }
     b->serves = !broker->fenced;
+    return has_left && api->ready;
 }
 
 bool api_is_listed(const struct api *api, const struct image_broker *broker)

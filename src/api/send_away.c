@@ -10,6 +10,11 @@ enum {
     SEND_AWAY_READER_MS = 2000, /* between the fetches of a client that reads a backlog */
 };
 
+bool send_away_is_on(const struct api *api)
+{
+    return !replicas_serve(api->replicas, SERVES_LASTING_CONNECTIONS);
+}
+
 /* A new connection stays open, because a client may give up if it loses its only connection before
  * it has learned of the other brokers. A connection that reads a backlog stays open as well. */
 static bool send_away_may_close(const struct request *request)
@@ -19,22 +24,14 @@ static bool send_away_may_close(const struct request *request)
            request->received_ns > connection->fetched_ns + SEND_AWAY_READER_MS * NS_PER_MS;
 }
 
-/* franz-go takes any response as a refresh, and then asks no other node for five seconds. The other
- * clients ask again at once, and a failed refresh ends a consumer of kafka-python. */
-static bool send_away_refreshes_rarely(const struct api_connection *connection)
-{
-    return connection != NULL && text_starts_with(text_of(connection->login.software), "kgo ");
-}
-
 /* Returns true if the Metadata request is the last of its connection. Some clients have a separate
  * connection for such requests, which gets no refusal. chronikctl lists all topics to show this
  * node's own view. */
 static bool send_away_is_due(const struct request *request)
 {
-    const struct replicas *r = request->api->replicas;
     const struct metadata_request *in = request->body;
     const struct api_connection *connection = request_connection(request);
-    if (!(r->may_be_replaced || r->is_outdated) || connection == NULL) {
+    if (!send_away_is_on(request->api) || connection == NULL) {
         return false;
     }
     bool was_refused = connection->last_error == KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -44,8 +41,7 @@ static bool send_away_is_due(const struct request *request)
 
 bool send_away_is_near(const struct api *api)
 {
-    return !replicas_hold_lease(api->replicas) && !api->replicas->may_be_replaced &&
-           meta_may_go_on_elsewhere(api->meta);
+    return !replicas_serve(api->replicas, SERVES_PROMPT_METADATA);
 }
 
 bool send_away_hides_leader(const struct request *request)
@@ -54,14 +50,16 @@ bool send_away_hides_leader(const struct request *request)
     const struct api_connection *connection = request_connection(request);
     bool wants_own_view =
         in->n_topics <= 0 && connection != NULL && connection_is_own_tool(connection);
-    return (request->api->replicas->is_outdated && !wants_own_view) || send_away_is_due(request);
+    return (!replicas_serve(request->api->replicas, SERVES_READS) && !wants_own_view) ||
+           send_away_is_due(request);
 }
 
 enum request_outcome send_away_metadata_outcome(const struct request *request)
 {
     const struct metadata_request *in = request->body;
-    if ((request->api->replicas->seems_dead || send_away_is_near(request->api)) &&
-        in->n_topics > 0 && send_away_refreshes_rarely(request_connection(request))) {
+    /* The other clients ask again at once, and a failed refresh ends a consumer of kafka-python. */
+    if (!replicas_serve(request->api->replicas, SERVES_RARE_METADATA) && in->n_topics > 0 &&
+        request->login != NULL && request->login->library->refreshes_rarely) {
         return REQUEST_RESET;
     }
     return send_away_is_due(request) ? REQUEST_LAST : REQUEST_REPLY;
@@ -76,7 +74,7 @@ enum request_outcome send_away_coordinator_outcome(const struct request *request
 bool send_away_is_leaving(const struct request *request)
 {
     const struct api_connection *connection = request_connection(request);
-    return request->api->replicas->may_be_replaced && connection != NULL &&
+    return send_away_is_on(request->api) && connection != NULL &&
            !connection_is_own_tool(connection);
 }
 
@@ -92,6 +90,6 @@ void send_away_note_fetch(const struct request *request, const struct fetch *fet
     if (connection != NULL) {
         connection->fetched_ns = fetch->bytes > 0 ? loop_now_ns(request->api->loop) : 0;
         connection->has_read_all =
-            request->api->replicas->may_be_replaced && fetch->bytes == 0 && !fetch->is_refused;
+            send_away_is_on(request->api) && fetch->bytes == 0 && !fetch->is_refused;
     }
 }

@@ -74,10 +74,12 @@ chronik_layer(broker
     lifecycle/stray.c
     membership/abandon.c
     membership/addresses.c
+    membership/callers.c
     membership/discovery.c
     membership/join_client.c
     membership/join_server.c
     membership/links.c
+    membership/reached.c
     membership/rejoin.c
     membership/site.c
     membership/voters.c

@@ -8,24 +8,20 @@
  * if it cannot apply the metadata, or if it leads followers that cannot reach it. The controller
  * may still hear a stalled broker, so the broker gives up its lease and asks to be fenced.
  *
- * A broker that stays without a lease may have been replaced, and cannot name its successors. So it
- * sends its clients to other nodes (chronik/api/send_away.h).
+ * This file also keeps the facts current from which the node's state is derived. That state decides
+ * what the node does for clients (chronik/replica/node_state.h).
  *
  * What can go wrong: the clock of a paused virtual machine stands still, and its lease seems to go
  * on. The lease is revoked when the wall clock is corrected and jumps ahead. */
 #include "internal.h"
 
 #include <chronik/meta/impairment.h>
-#include <chronik/storage/stats.h>
 #include <inttypes.h>
 
 enum {
     REQUEST_TIMEOUT_S = 5,
     ASK_AGAIN_S = 30,
-    DISK_REPORT_S = 5,
     TICKS_BEHIND_MAX = 3,
-    TICKS_WITHOUT_LEASE_MAX = 2,
-    TICKS_SEEMING_DEAD = 15, /* outlasts two refreshes of franz-go */
 };
 
 uint64_t fencing_session_ns(const struct broker *broker)
@@ -45,7 +41,7 @@ static bool fencing_is_outdated(const struct broker *broker)
 
 static bool fencing_is_stalled(const struct broker *broker)
 {
-    return broker->fencing.disk_hangs || broker->fencing.is_in_the_way ||
+    return broker->fencing.disk_hangs || broker->fencing.blocks_successors ||
            fencing_is_outdated(broker);
 }
 
@@ -55,15 +51,14 @@ void fencing_update(struct broker *broker)
     struct replicas *r = &broker->replicas;
     bool gives_up = fencing_is_stalled(broker) || broker->fencing.asks_for_fence;
     r->lease_until_ns = gives_up ? 0 : broker->lease.until_ns;
-    if (replicas_hold_lease(r) || broker->meta == NULL || !meta_may_go_on_elsewhere(broker->meta)) {
-        broker->fencing.n_ticks_without_lease = 0;
-    }
-    r->may_be_replaced = broker->fencing.n_ticks_without_lease >= TICKS_WITHOUT_LEASE_MAX;
-    r->seems_dead = r->may_be_replaced && broker->fencing.n_ticks_without_lease <
-                                              TICKS_WITHOUT_LEASE_MAX + TICKS_SEEMING_DEAD;
-    r->is_outdated = fencing_is_outdated(broker);
-    r->is_handing_over = broker->fencing.has_others &&
+    struct node_facts *facts = &r->facts;
+    facts->has_quorum_elsewhere = broker->meta != NULL && meta_may_go_on_elsewhere(broker->meta);
+    facts->is_outdated = fencing_is_outdated(broker);
+    facts->is_stopping = broker->fencing.has_others &&
                          (broker->state == BROKER_STOPPING || (self != NULL && self->stopping));
+    if (replicas_hold_lease(r) || !facts->has_quorum_elsewhere) {
+        facts->n_ticks_without_lease = 0;
+    }
 }
 
 const struct fencing_reason *fencing_reason(const struct broker *broker)
@@ -84,7 +79,7 @@ const struct fencing_reason *fencing_reason(const struct broker *broker)
     if (broker->fencing.disk_hangs) { /* which may be why there is no controller */
         return &DISK;
     }
-    if (broker->fencing.is_in_the_way) {
+    if (broker->fencing.blocks_successors) {
         return &FOLLOWERS;
     }
     if (broker->fencing.no_controller) {
@@ -179,29 +174,10 @@ static void fencing_request(struct broker *broker)
         fencing_answered, broker);
 }
 
-static void fencing_follow_impairment(struct broker *broker, const struct image_broker *self)
-{
-    enum impairment impairment = (enum impairment)self->impairment;
-    if (self->impairment != IMPAIRMENT_NONE && !broker->replicas.is_set_aside) {
-        struct arena arena = { 0 };
-        broker->fencing.n_set_aside++;
-        diag_warn(
-            broker->diag, DIAG_BROKER,
-            "[%s] this node is set aside, because %s; other nodes take over its partitions; %s",
-            problem_info(PROBLEM_NODE_IMPAIRED)->id, impairment_cause(impairment),
-            impairment_advice(impairment, self->id, &arena).data);
-        arena_release(&arena);
-    } else if (self->impairment == IMPAIRMENT_NONE && broker->replicas.is_set_aside &&
-               !self->fenced) {
-        diag_info(broker->diag, DIAG_BROKER, "this node works again, and rejoins the ISRs");
-    }
-    broker->replicas.is_set_aside = self->impairment != IMPAIRMENT_NONE;
-}
-
 void fencing_broker_changed(struct broker *broker, const struct image_broker *changed)
 {
     if (changed->id == broker->node_id) {
-        fencing_follow_impairment(broker, changed);
+        vitals_follow_impairment(broker, changed);
         lease_renew(broker);
         fencing_request(broker);
     } else if (broker->state == BROKER_SERVING && !broker->fencing.has_others) {
@@ -223,19 +199,9 @@ void fencing_contact_changed(struct broker *broker, bool lost)
     }
 }
 
-/* A disk that the node can do without only takes its own directory offline. A lone node has no
- * successor, and its clients wait. */
-static void watch_disk(struct broker *broker)
+/* A lone node has no successor, and its clients wait. */
+static void fencing_note_disks(struct broker *broker, bool hangs)
 {
-    uint64_t limit_ns = fencing_hang_ns(broker);
-    bool hangs = meta_write_pending_ns(broker->meta) > limit_ns;
-    for (size_t i = 0; i < broker->stores.n; i++) {
-        const struct store *store = broker->stores.items[i];
-        bool is_late = store_write_pending_ns(store) > limit_ns;
-        bool is_vital = directory_is_vital(broker, store);
-        hangs = hangs || (is_late && is_vital);
-        log_dirs_set_hanging(&broker->replicas, i, is_late && !is_vital);
-    }
     if (broker->fencing.has_others && hangs != broker->fencing.disk_hangs) {
         broker->fencing.disk_hangs = hangs;
         log_ends_report_soon(broker); /* none are reported while the disk hangs */
@@ -259,22 +225,10 @@ static void fencing_watch_partitions(struct broker *broker, uint64_t now)
             }
         }
     }
-    f->is_in_the_way = has_successors && (f->is_in_the_way || now >= f->yield_again_ns);
-    if (f->is_in_the_way) {
+    f->blocks_successors = has_successors && (f->blocks_successors || now >= f->yield_again_ns);
+    if (f->blocks_successors) {
         f->yield_again_ns = now + ASK_AGAIN_S * NS_PER_S;
     }
-}
-
-/* The controller uses the disk usage to decide which replicas may move here. */
-static void report_disk_space(struct broker *broker, uint64_t now)
-{
-    if (now - broker->fencing.disk_reported_ns < DISK_REPORT_S * NS_PER_S) {
-        return;
-    }
-    struct store_space space = stores_space(&broker->stores);
-    const struct disk_space disk = { .total = space.total, .available = space.available };
-    meta_note_disk(broker->meta, &disk, stores_log_bytes(&broker->stores));
-    broker->fencing.disk_reported_ns = now;
 }
 
 /* Returns true if this process or its machine was paused since the last check. */
@@ -294,18 +248,17 @@ static void fencing_check(struct broker *broker)
     int64_t wall_ms = loop_wall_ms(broker->loop);
     bool was_stalled = fencing_is_stalled(broker);
     if (!was_paused(broker, now, wall_ms)) {
-        watch_disk(broker);
+        fencing_note_disks(broker, vitals_find_hanging_disks(broker));
     } else if (broker->fencing.has_others) {
         lease_revoke(broker);
     }
     if (broker->fencing.has_others) {
         bool is_behind = !broker->fencing.no_controller && lease_awaits_metadata(broker);
         broker->fencing.n_ticks_behind = is_behind ? broker->fencing.n_ticks_behind + 1 : 0;
-        broker->fencing.n_ticks_without_lease++;
-        report_disk_space(broker, now);
+        broker->replicas.facts.n_ticks_without_lease++;
         fencing_watch_partitions(broker, now);
         fencing_update(broker);
-        if (broker->fencing.n_ticks_without_lease == TICKS_WITHOUT_LEASE_MAX) {
+        if (broker->replicas.facts.n_ticks_without_lease == NODE_LEASE_LATE_TICKS) {
             server_send_away(broker->server);
         }
     }

@@ -88,6 +88,10 @@ void voters_refresh(struct broker *broker);
 /* Appends the content of VOTERS_FILE. */
 void voters_format(const struct options_voter *voters, unsigned n, struct buf *to);
 
+/* Takes the next valid entry from such a list. Returns false at the end. */
+bool voters_parse_next(struct text *list, int32_t *ret_id, struct text *ret_host,
+                       uint16_t *ret_port);
+
 /* Returns a voter's address from the settings; NULL if they do not name it. */
 const struct options_voter *voters_find_configured(const struct broker *broker, int32_t id);
 
@@ -119,7 +123,8 @@ bool rejoin_start(struct broker *broker, const char *why);
 /* Returns true if the cluster has nothing that its users would miss (membership/abandon.c). */
 bool abandon_loses_nothing(const struct broker *broker);
 
-/* Restarts this node without its metadata, to join the cluster of that node; `host` may be NULL.
+/* Restarts this node without its metadata, to join the cluster of that node, or of none (-1);
+ * `host` may be NULL.
  * abandon_finish() saves that address, after the metadata was set aside. */
 void abandon_cluster_for(struct broker *broker, int32_t node, const char *host, uint16_t port);
 void abandon_finish(struct broker *broker);

@@ -243,6 +243,9 @@ static void lease_take_answer(struct broker *broker, int32_t node, const struct 
     } else if (answer->kind == LEASE_GRANT && answer->duration_ns == 0) {
         *lease_slot(lease, node) = (struct lease_confirmation){ node, answer->asked_ns };
         lease_grant_to_self(broker);
+    } else if (meta_is_controller(broker->meta)) {
+        /* After this node has stalled, a voter confirms it only once a heartbeat has arrived. */
+        lease_hurry(broker);
     }
 }
 

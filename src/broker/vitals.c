@@ -11,6 +11,7 @@
 #include <chronik/io/process.h>
 #include <chronik/meta/impairment.h>
 #include <chronik/replica/feed.h>
+#include <chronik/storage/stats.h>
 #include <errno.h>
 
 enum {
@@ -18,6 +19,7 @@ enum {
     VITALS_ZONE_MS = 60,          /* a round trip to another zone, which counts as no delay */
     VITALS_SHORTAGE_MS = 1000,    /* a shortage of descriptors outlasts one that is freed */
     VITALS_FAILOVER_SESSIONS = 3, /* a silent node is replaced by then, or will not be */
+    VITALS_SPACE_REPORT_S = 5,
 };
 
 static void vitals_peak_add(struct vitals_peak *peak, uint64_t ns)
@@ -93,7 +95,17 @@ void vitals_note_answer(struct broker *broker, int32_t voter, uint64_t asked_ns)
         uint64_t allowed_ns = max_u64(peer->distance_ns, VITALS_ZONE_MS * NS_PER_MS);
         vitals_peak_add(&peer->delay, trip_ns - min_u64(trip_ns, allowed_ns));
         peer->asked_ns = 0;
+        peer->answered_ns = loop_now_ns(broker->loop);
     }
+}
+
+bool vitals_finds_silent(const struct broker *broker, const struct image_broker *fenced)
+{
+    const struct vitals_peer *peer = vitals_find_peer(&broker->vitals, fenced->id);
+    bool answers = peer != NULL && peer->answered_ns != 0 &&
+                   loop_now_ns(broker->loop) < peer->answered_ns + fencing_session_ns(broker) / 2;
+    return fenced->id != broker->node_id && !fenced->stopping && !answers &&
+           broker->peers != NULL && !peers_has_hung_up(broker->peers, fenced->id);
 }
 
 /* Returns how long the peer has kept this node waiting. A wait of less than half a session may be
@@ -117,6 +129,26 @@ static uint64_t vitals_waited_ns(struct broker *broker, struct vitals_peer *peer
     }
     uint64_t waited_ns = now_ns - max_u64(since_ns, broker->vitals.resumed_ns);
     return waited_ns >= fencing_session_ns(broker) / 2 ? waited_ns : 0;
+}
+
+/* A leader that waits for a report would otherwise take a saturated link or disk for a broken link,
+ * and a node with a broken link holds no producer back. */
+static void vitals_confirm_delays(struct broker *broker)
+{
+    const uint64_t sample_ns = VITALS_SAMPLE_MS * NS_PER_MS;
+    bool has_slow_write = false;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        has_slow_write |= store_write_pending_ns(broker->stores.items[i]) >= sample_ns;
+    }
+    for (size_t i = 0; i < broker->vitals.n_peers && broker->peers != NULL; i++) {
+        int32_t id = broker->vitals.peers[i].id;
+        const struct peer_link *link = peers_link(broker->peers, id, PEER_FETCH);
+        bool is_receiving =
+            link != NULL && link_is_receiving(link, broker->vitals.due_ns - sample_ns);
+        if (is_receiving || has_slow_write) {
+            fetcher_confirm_delay(&broker->replicas, id, is_receiving);
+        }
+    }
 }
 
 static void vitals_rank_links(struct broker *broker, struct vitals *vitals)
@@ -167,6 +199,54 @@ static uint64_t vitals_sample_disks(struct broker *broker, struct vitals *vitals
     return appended;
 }
 
+/* The controller uses the disk usage to decide which replicas may move here. */
+static void vitals_report_space(struct broker *broker, uint64_t now)
+{
+    if (now - broker->vitals.space_reported_ns < VITALS_SPACE_REPORT_S * NS_PER_S) {
+        return;
+    }
+    struct store_space space = stores_space(&broker->stores);
+    const struct disk_space disk = { .total = space.total, .available = space.available };
+    meta_note_disk(broker->meta, &disk, stores_log_bytes(&broker->stores));
+    broker->vitals.space_reported_ns = now;
+}
+
+bool vitals_find_hanging_disks(struct broker *broker)
+{
+    uint64_t limit_ns = fencing_hang_ns(broker);
+    bool hangs = meta_write_pending_ns(broker->meta) > limit_ns;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        const struct store *store = broker->stores.items[i];
+        bool is_late = store_write_pending_ns(store) > limit_ns;
+        bool is_vital = directory_is_vital(broker, store);
+        hangs = hangs || (is_late && is_vital);
+        log_dirs_set_hanging(&broker->replicas, i, is_late && !is_vital);
+    }
+    return hangs;
+}
+
+/* ---- the verdict ------------------------------------------------------------------------------*/
+
+void vitals_follow_impairment(struct broker *broker, const struct image_broker *self)
+{
+    enum impairment impairment = (enum impairment)self->impairment;
+    if (self->impairment != IMPAIRMENT_NONE && !broker->replicas.facts.is_set_aside) {
+        struct arena arena = { 0 };
+        broker->vitals.n_set_aside++;
+        diag_warn(
+            broker->diag, DIAG_BROKER,
+            "[%s] this node is set aside, because %s; other nodes take over its partitions; %s",
+            problem_info(PROBLEM_NODE_IMPAIRED)->id, impairment_cause(impairment),
+            impairment_advice(impairment, self->id, &arena).data);
+        arena_release(&arena);
+    } else if (self->impairment == IMPAIRMENT_NONE && broker->replicas.facts.is_set_aside &&
+               !self->fenced) {
+        diag_info(broker->diag, DIAG_BROKER,
+                  "this node is no longer set aside, and may rejoin the ISRs");
+    }
+    broker->replicas.facts.is_set_aside = self->impairment != IMPAIRMENT_NONE;
+}
+
 /* ---- sampling ---------------------------------------------------------------------------------*/
 
 static void vitals_schedule(struct broker *broker)
@@ -186,8 +266,10 @@ static void vitals_sample(struct timer *timer)
     }
     vitals_peak_add(&meter->loop, late_ns);
     vitals_follow_brokers(broker);
+    vitals_confirm_delays(broker);
     vitals_rank_links(broker, &vitals);
     uint64_t appended = vitals_sample_disks(broker, &vitals);
+    vitals_report_space(broker, now_ns);
     if (process_lacks_descriptors()) {
         meter->short_until_ns = now_ns + VITALS_SHORTAGE_MS * NS_PER_MS;
     }
@@ -195,6 +277,8 @@ static void vitals_sample(struct timer *timer)
     vitals.disk_ms = vitals_peak_ms(&meter->disk);
     vitals.loop_ms = vitals_peak_ms(&meter->loop);
     vitals.written_kb = (uint32_t)min_u64((appended - meter->appended[1]) / 1000, UINT32_MAX);
+    vitals.saturated_peer = trailing_find_saturated(&broker->replicas);
+    vitals.has_saturated_peer = vitals.saturated_peer >= 0;
     meta_note_vitals(broker->meta, &vitals);
 
     if (now_ns - meter->second_ns >= NS_PER_S) {
@@ -218,6 +302,7 @@ void vitals_init(struct broker *broker)
 void vitals_start(struct broker *broker)
 {
     if (!timer_is_set(&broker->vitals.timer)) {
+        vitals_report_space(broker, loop_now_ns(broker->loop));
         vitals_schedule(broker);
     }
 }

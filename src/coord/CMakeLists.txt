@@ -52,6 +52,7 @@ chronik_layer(coord
     groups/lag_times.c
     groups/name_set.c
     groups/offsets.c
+    groups/readers.c
     groups/share/assign_simple.c
     groups/share/share_fanout.c
     groups/share/share_group.c
@@ -107,6 +108,7 @@ chronik_layer(coord
     share_state/batches.c
     share_state/persister.c
     share_state/share_coordinator.c
+    transactions/kept_outcomes.c
     transactions/transactions.c
     transactions/txn_answer.c
     transactions/txn_calls.c

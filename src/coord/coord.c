@@ -79,7 +79,7 @@ void *coord_state(const struct coord *coord, enum coord_kind kind, struct text k
 
 bool coord_is_sure(const struct coord *coord)
 {
-    return replicas_are_sure(coord->replicas);
+    return replicas_serve(coord->replicas, SERVES_FINAL_ANSWERS);
 }
 
 void *coord_state_if_sure(const struct coord *coord, enum coord_kind kind, struct text key,

@@ -7,6 +7,7 @@
 #include <chronik/coord/dead_letter.h>
 #include <chronik/coord/group_page.h>
 #include <chronik/coord/groups.h>
+#include <chronik/coord/kept_outcomes.h>
 #include <chronik/coord/question.h>
 #include <chronik/coord/registry_call.h>
 #include <chronik/coord/share_fetch.h>
@@ -20,6 +21,7 @@ static const struct coord_route GROUP_CALLS[] = {
 static const struct coord_route TRANSACTION_CALLS[] = {
     { &coord_txn_ask, txn_answer_verify },
     { &coord_txn_end, txn_answer_end },
+    { &coord_txn_outcome, kept_outcomes_answer },
     { NULL, NULL },
 };
 

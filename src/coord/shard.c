@@ -78,7 +78,7 @@ enum kafka_error shard_check(const struct coord_shard *shard)
 {
     const struct partition *p = shard->watch.partition;
     bool is_leader = p != NULL && (p->role == PARTITION_LEADER || p->role == PARTITION_BECOMING);
-    if (!is_leader || !replicas_hold_lease(p->replicas)) {
+    if (!is_leader || !replicas_hold_lease(p->replicas) || partition_is_yielding(p)) {
         return KAFKA_NOT_COORDINATOR;
     }
     return shard->state == SHARD_ACTIVE && shard_leads(shard) &&

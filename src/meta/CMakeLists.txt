@@ -16,6 +16,7 @@ chronik_layer(meta
     formation.c
     agreed.c
     displaced.c
+    hidden.c
     history.c
     impairment.c
     verdict.c
@@ -38,6 +39,7 @@ chronik_layer(meta
     config/config_table.c
     config/config_value.c
     config/defaults.c
+    config/deletes_more.c
     config/duty.c
     config/lowered.c
     config/prefix_policy.c
@@ -71,9 +73,11 @@ chronik_layer(meta
     controller/bucket/controller_restore.c
     controller/elections/controller_partitions.c
     controller/elections/controller_racks.c
+    controller/elections/handovers.c
     controller/elections/elector.c
     controller/elections/elector_choice.c
     controller/elections/elector_directories.c
+    controller/elections/elector_isr.c
     controller/elections/elector_moves.c
     controller/mirror/controller_mirror.c
     controller/mirror/controller_mirror_partitions.c
@@ -86,6 +90,7 @@ chronik_layer(meta
     controller/moves/moves.c
     controller/moves/placement.c
     controller/topics/controller_configs.c
+    controller/topics/controller_hidden.c
     controller/topics/controller_kept.c
     controller/topics/controller_policy.c
     controller/topics/controller_protection.c
@@ -100,6 +105,7 @@ chronik_layer(meta
     image/image_compare.c
     image/image_encoder.c
     image/image_history.c
+    image/image_hidden.c
     image/image_kept.c
     image/image_state.c
     image/image_mirrors.c

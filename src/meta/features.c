@@ -54,6 +54,7 @@ const char *meta_level_adds(int16_t level)
         [14] = "audit trail, topic policies, group ACLs, share group delays, leader racks",
         [15] =
             "a full, slow or unreachable node is set aside, and its clients are served elsewhere",
+        [16] = "a wrong retention or trim can be undone in place",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }

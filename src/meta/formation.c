@@ -1,6 +1,13 @@
 /* The decision about a node's cluster (chronik/meta/formation.h). */
 #include <chronik/meta/formation.h>
 
+/* A founder keeps the invitation of its own cluster in its command. Other checks stop a node whose
+ * data has another cluster id than its settings. */
+static bool formation_seeks_other_cluster(const struct formation_facts *f)
+{
+    return f->asks_to_join && !f->is_pinned;
+}
+
 /* A sole voter needs no other node to serve, so it has to look for other nodes first. It may be an
  * empty replacement, or a snapshot from before its cluster has grown. */
 static enum formation_action formation_at_start(const struct formation_facts *f)
@@ -14,7 +21,7 @@ static enum formation_action formation_at_start(const struct formation_facts *f)
     if (f->own == CLUSTER_FOUNDING && !f->may_found) {
         return FORMATION_JOIN;
     }
-    if (f->is_sole_voter && f->asks_to_join) {
+    if (f->is_sole_voter && formation_seeks_other_cluster(f)) {
         return FORMATION_REFUSE;
     }
     return f->is_sole_voter && f->expects_peers ? FORMATION_WAIT : FORMATION_STAY;
@@ -80,10 +87,11 @@ static enum formation_action formation_as_member(const struct formation_facts *f
         return doubts ? FORMATION_DOUBT : FORMATION_STAY;
     }
     if (f->is_sole_voter) {
-        bool is_outdated = formation_meets_cluster(f) && f->kin == KIN_LATER;
+        bool is_outdated = formation_meets_cluster(f) &&
+                           (f->kin == KIN_LATER || (f->asks_to_join && f->peer == CLUSTER_USED));
         return is_outdated ? FORMATION_REFUSE : FORMATION_STAY;
     }
-    if (f->origin == ORIGIN_FOUNDED && f->asks_to_join) {
+    if (f->origin == ORIGIN_FOUNDED && formation_seeks_other_cluster(f)) {
         bool mismatches = f->contact > CONTACT_FOUND && f->peer >= CLUSTER_FORMED;
         return mismatches || formation_is_disowned(f) ? FORMATION_REFUSE : FORMATION_STAY;
     }
@@ -92,10 +100,30 @@ static enum formation_action formation_as_member(const struct formation_facts *f
     return formation_is_disowned(f) && !peer_yields ? FORMATION_JOIN : FORMATION_STAY;
 }
 
+/* Any program can make the claim, so it stops only a single node that has nothing to lose. */
+static struct formation_verdict formation_when_called(const struct formation_facts *f)
+{
+    struct formation_verdict v = { .action = FORMATION_STAY };
+    if (!f->is_alone) {
+        return v;
+    }
+    if (f->phase == FORMATION_OPENED && f->is_empty) {
+        v.action = FORMATION_HOLD;
+    } else if (f->own == CLUSTER_FORMED || f->own == CLUSTER_UNUSED) {
+        v.action = FORMATION_ABANDON;
+    } else {
+        v.is_conflict = f->own == CLUSTER_USED;
+    }
+    return v;
+}
+
 struct formation_verdict formation_decide(const struct formation_facts *f)
 {
     if (f->contact == CONTACT_NONE) {
         return (struct formation_verdict){ .action = formation_at_start(f) };
+    }
+    if (f->contact == CONTACT_CALLED) {
+        return formation_when_called(f);
     }
     if (f->contact == CONTACT_REMOVED && f->is_credible) {
         return (struct formation_verdict){ .action = FORMATION_LEAVE };

@@ -39,12 +39,15 @@ bool impairment_is_spared(const struct image *image, const struct image_partitio
         (is_slow && image_has(partition->adding, partition->n_adding, broker->id))) {
         return false;
     }
-    unsigned n_unimpaired = 0;
+    unsigned n_able = 0;
     for (unsigned i = 0; i < partition->n_isr; i++) {
         const struct image_broker *member = image_broker(image, partition->isr[i]);
-        n_unimpaired +=
-            member != NULL && member->impairment == IMPAIRMENT_NONE &&
-            !(is_slow && image_has(partition->removing, partition->n_removing, member->id));
+        if (member != NULL && is_slow) {
+            n_able += member->impairment == IMPAIRMENT_NONE &&
+                      !image_has(partition->removing, partition->n_removing, member->id);
+        } else if (member != NULL) {
+            n_able += impairment_can_write((enum impairment)member->impairment);
+        }
     }
-    return n_unimpaired >= max_u64(need, is_slow ? 2 : 1);
+    return n_able >= max_u64(need, is_slow ? 2 : 1);
 }

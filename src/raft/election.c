@@ -7,10 +7,14 @@
  * each term before its votes arrive, so the time-out follows the round trip of its pre-vote, and
  * doubles with each term that fails. And all followers become candidates before they hear of each
  * other, which would split the vote, so all but the best one yield. They do so once in a term,
- * since that one may be unable to win. */
+ * since that one may be unable to win.
+ *
+ * The quorum may also need a server whose link or disk is slower than the normal time-out. So the
+ * doubling goes beyond that time-out, and a leader that needs every voter that it hears waits
+ * longer before it steps down. Its followers could rarely elect another leader anyway. */
 #include "internal.h"
 
-enum { HINT_ROUNDS = 12, ELECTION_ROUND_TRIPS = 3 };
+enum { HINT_ROUNDS = 12, ELECTION_ROUND_TRIPS = 3, ELECTION_STRETCH_MAX = 5 };
 
 void raft_node_begin_hint(struct raft_node *node)
 {
@@ -20,20 +24,52 @@ void raft_node_begin_hint(struct raft_node *node)
     node->hint_term = node->role.term;
 }
 
-void raft_node_end_hint(struct raft_node *node)
+static unsigned election_longest_ms(const struct raft_node *node)
 {
-    if (node->hint_until_ms != 0) {
-        node->hint_until_ms = 0;
-        raft_set_election_timeout(&node->raft, node->config.election_ms);
+    return ELECTION_STRETCH_MAX * node->config.election_ms;
+}
+
+static void election_extend(struct raft_node *node, uint64_t ms, unsigned max_ms)
+{
+    ms = min_u64(ms, max_ms);
+    if (ms > node->raft.election_timeout) {
+        raft_set_election_timeout(&node->raft, (unsigned)ms);
     }
 }
 
-/* Lengthens a shortened time-out, at most to the normal one. */
-static void election_extend(struct raft_node *node, uint64_t ms)
+void raft_node_end_hint(struct raft_node *node)
 {
-    ms = min_u64(ms, node->config.election_ms);
-    if (ms > node->raft.election_timeout) {
-        raft_set_election_timeout(&node->raft, (unsigned)ms);
+    node->hint_until_ms = 0;
+    election_extend(node, node->config.election_ms, node->config.election_ms);
+}
+
+static bool election_has_spare_voter(struct raft_node *node)
+{
+    const struct raft_configuration *set = &node->raft.configuration;
+    unsigned n_voters = 0, n_heard = 0;
+    for (const struct raft_server *s = set->servers; s < set->servers + set->n; s++) {
+        if (s->role == RAFT_VOTER) {
+            n_voters++;
+            n_heard +=
+                s->id == node->config.id || node->now_ms < raft_peer(node, s->id)->heard_until_ms;
+        }
+    }
+    return n_heard > n_voters / 2 + 1;
+}
+
+/* With a shortened time-out, a follower would time out between the new leader's heartbeats. */
+void raft_election_follow_role(struct raft_node *node, bool has_led)
+{
+    const struct raft_role *role = &node->role;
+    bool is_old_leader = node->hint_until_ms != 0 && role->term <= node->hint_term;
+    if ((role->leader == 0 && !has_led) || is_old_leader) {
+        return;
+    }
+    unsigned ms = role->leads && !election_has_spare_voter(node) ? election_longest_ms(node)
+                                                                 : node->config.election_ms;
+    node->hint_until_ms = 0;
+    if (ms != node->raft.election_timeout) {
+        raft_set_election_timeout(&node->raft, ms);
     }
 }
 
@@ -43,7 +79,7 @@ void raft_election_timed_out(struct raft_node *node, bool followed)
     if (followed) {
         node->pre_vote_ms = node->now_ms;
     } else if (raft_state(core) == RAFT_CANDIDATE && !core->candidate_state.in_pre_vote) {
-        election_extend(node, 2 * (uint64_t)core->election_timeout);
+        election_extend(node, 2 * (uint64_t)core->election_timeout, election_longest_ms(node));
     }
 }
 
@@ -64,6 +100,10 @@ static bool election_rival_is_better(const struct raft_node *node,
 bool raft_election_admits(struct raft_node *node, const struct raft_message *message)
 {
     struct raft *core = &node->raft;
+    if (raft_state(core) == RAFT_LEADER && message->type == RAFT_APPEND_ENTRIES_RESULT) {
+        raft_peer(node, message->server_id)->heard_until_ms =
+            node->now_ms + election_longest_ms(node);
+    }
     if (raft_state(core) != RAFT_CANDIDATE || !core->candidate_state.in_pre_vote) {
         return true;
     }
@@ -78,7 +118,8 @@ bool raft_election_admits(struct raft_node *node, const struct raft_message *mes
         return true;
     }
     if (node->pre_vote_ms != 0) {
-        election_extend(node, ELECTION_ROUND_TRIPS * (node->now_ms - node->pre_vote_ms));
+        election_extend(node, ELECTION_ROUND_TRIPS * (node->now_ms - node->pre_vote_ms),
+                        node->config.election_ms);
         node->pre_vote_ms = 0;
     }
     bool yields =

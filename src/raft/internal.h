@@ -99,6 +99,7 @@ struct raft_outgoing {
 /* The state of the connection to another server. */
 struct raft_peer {
     uint64_t id;
+    uint64_t heard_until_ms; /* its last response to this leader counts until then */
     uint64_t connection;     /* newest that a frame came from */
     uint64_t snapshot_index; /* of the last snapshot sent on this connection; 0: none */
     uint64_t rejecting_ms;   /* how long it has rejected all messages since that snapshot */
@@ -203,6 +204,10 @@ void raft_node_send_outgoing(struct raft_node *node);
 /* Shorten the election timeout for a moment, and restore the normal one. */
 void raft_node_begin_hint(struct raft_node *node);
 void raft_node_end_hint(struct raft_node *node);
+
+/* Sets the time-out of a leader, of a follower that knows its leader, and of a server that has just
+ * stepped down. */
+void raft_election_follow_role(struct raft_node *node, bool has_led);
 
 /* Call after the core has handled a timeout. `followed`: it was a follower before. */
 void raft_election_timed_out(struct raft_node *node, bool followed);

@@ -453,7 +453,6 @@ static int begin_to_lead(struct raft_node *node)
 {
     uint64_t last = raft_cache_last(&node->cache);
     const struct raft_cached *cached = raft_cache_find(&node->cache, last);
-    raft_node_end_hint(node);
     if (cached == NULL || cached->term != raft_current_term(&node->raft)) {
         int error = raft_node_append_barrier(node);
         if (error < 0) {
@@ -477,11 +476,9 @@ static void report_role(struct raft_node *node)
                               .term = raft_current_term(&node->raft) };
     bool same = role.leads == node->role.leads && role.ready == node->role.ready &&
                 role.leader == node->role.leader && role.term == node->role.term;
+    bool has_led = node->role.leads;
     node->role = role;
-    if (role.leader != 0 && role.term > node->hint_term) {
-        /* Or this follower would time out between the new leader's heartbeats. */
-        raft_node_end_hint(node);
-    }
+    raft_election_follow_role(node, has_led);
     if (!same) {
         node->host->role_changed(node->host_arg, &role);
     }

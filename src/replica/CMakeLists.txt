@@ -3,8 +3,10 @@ chronik_schemas(replica/progress generated FILES schema/progress.api)
 chronik_layer(replica
   SOURCES
     trusted_clock.c
+    follower.c
     isr.c
     mirrored.c
+    node_state.c
     partition.c
     partition_produce.c
     refusals.c
@@ -12,14 +14,18 @@ chronik_layer(replica
     replicas.c
     scan.c
     kept_logs.c
+    only_copy.c
+    marker_search.c
     stray_copy.c
     strays.c
+    trailing.c
     consume/fetch.c
     consume/response_memory.c
     consume/session.c
     dirs/balance.c
     dirs/log_dirs.c
     dirs/log_move.c
+    dirs/twins.c
     follow/feed.c
     follow/feed_compare.c
     follow/feed_entries.c
@@ -33,6 +39,9 @@ chronik_layer(replica
     follow/fetcher_truncate.c
     follow/refetch.c
     follow/throttle.c
+    hidden/hiding.c
+    hidden/hiding_read.c
+    hidden/hiding_space.c
     remote/failures.c
     remote/findings.c
     remote/metrics.c

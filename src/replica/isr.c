@@ -8,7 +8,7 @@
  * made again if it still holds. Its outcome is unknown (time-out): the maximal set stays until the
  * partition epoch moves on. So the leader keeps proposing, if only the current set: a replica that
  * was to join may have died, and would hold back the high watermark until then. */
-#include <chronik/replica/replicas.h>
+#include "follower.h"
 
 #include <chronik/meta/features.h>
 #include <chronik/meta/impairment.h>
@@ -16,6 +16,7 @@
 
 enum {
     BLOCKED_MS = 1000, /* a node that is set aside as full may have a little room again */
+    ASSUMED_TRAILING_MS = 3000,
     PROPOSAL_TIMEOUT_MS = 2000,
     PROPOSALS_MAX = 1000,       /* partitions in a request */
     PROPOSALS_IN_FLIGHT = 3000, /* more would only time out in the controller's queue */
@@ -27,10 +28,18 @@ void isr_init(struct isr *isr)
     list_init(&isr->link);
 }
 
+static void isr_free_followers(struct isr *isr)
+{
+    for (unsigned i = 0; i < isr->n_followers; i++) {
+        trailing_end(&isr->followers[i]);
+    }
+    free(isr->followers);
+}
+
 void isr_release(struct isr *isr)
 {
     list_remove(&isr->link);
-    free(isr->followers);
+    isr_free_followers(isr);
     isr_init(isr);
 }
 
@@ -50,20 +59,17 @@ static uint64_t isr_setting_ns(const struct replicas *r, enum broker_setting set
     return ms_to_ns(config_number(&config, setting));
 }
 
-/* ---- following the metadata -------------------------------------------------------------------*/
-
-static struct follower follower_init(const struct partition *p, int32_t broker)
+uint64_t isr_lag_limit(const struct replicas *r)
 {
-    uint64_t now = loop_now_ns(p->replicas->loop);
-    return (struct follower){
-        .broker = broker,
-        .broker_epoch = -1,
-        .end = -1,
-        .durable_end = -1,
-        .caught_up_ns = now, /* it gets the full lag time for its first fetch */
-        .mark_end = INT64_MAX,
-    };
+    return isr_setting_ns(r, SETTING_REPLICA_LAG_TIME_MAX_MS);
 }
+
+unsigned isr_need(const struct partition *p)
+{
+    return (unsigned)topic_config_need(&p->topic->config, p->isr.n_followers + 1, p->isr.n_adding);
+}
+
+/* ---- following the metadata -------------------------------------------------------------------*/
 
 bool isr_knows(const struct partition *p, int32_t broker)
 {
@@ -99,15 +105,18 @@ static void isr_rebuild(struct partition *p, const struct image_partition *state
         if (broker == p->replicas->node_id) {
             continue;
         }
-        const struct follower *known = isr_find(p, broker);
+        struct follower *known = isr_find(p, broker);
         followers[n] = known != NULL && !forget ? *known : follower_init(p, broker);
+        if (known != NULL && !forget) {
+            known->trailing = (struct trailing){ 0 }; /* the copy has taken it over */
+        }
         if (known != NULL && known->in_isr) {
             /* Otherwise frequent epochs would keep a stalled follower in the ISR forever. */
             followers[n].caught_up_ns = known->caught_up_ns;
         }
         n++;
     }
-    free(isr->followers);
+    isr_free_followers(isr);
     isr->followers = followers;
     isr->n_followers = n;
 }
@@ -141,15 +150,16 @@ void isr_follow(struct partition *p, const struct image_partition *state, bool n
         }
         f->eligible = image_has(state->elr, state->n_elr, f->broker);
         f->proposed = f->proposed && isr->proposing;
+        if (!f->in_isr && (was_in_isr || new_epoch) && follower_is_slow(p, state, f)) {
+            trailing_begin(p, f);
+            f->trailing.assumed_until_ns =
+                was_in_isr ? 0 : loop_now_ns(p->replicas->loop) + ASSUMED_TRAILING_MS * NS_PER_MS;
+        }
+        follower_review_trailing(p, f);
     }
 }
 
 /* ---- the committed end ------------------------------------------------------------------------*/
-
-static unsigned isr_need(const struct partition *p)
-{
-    return (unsigned)topic_config_need(&p->topic->config, p->isr.n_followers + 1, p->isr.n_adding);
-}
 
 bool isr_is_large_enough(const struct partition *p)
 {
@@ -194,27 +204,9 @@ bool isr_has_successors(const struct partition *p)
     return has_eligible && n_well >= isr_need(p);
 }
 
-/* Returns true if the follower's broker is active, in the broker epoch in which it fetched (rule 4,
- * KIP-903), its directory is online, and it is not set aside or else is needed. */
-static bool follower_is_current(const struct partition *p, const struct follower *f)
-{
-    const struct image *image = meta_image(p->replicas->meta);
-    const struct image_broker *broker = image_broker(image, f->broker);
-    const struct image_partition *state = partition_metadata(p);
-    return broker != NULL && !broker->fenced && !broker->stopping &&
-           broker->epoch == f->broker_epoch &&
-           (state == NULL || (image_replica_is_online(broker, state) &&
-                              !impairment_is_spared(image, state, isr_need(p), broker)));
-}
-
-/* A stalled follower has held the high watermark at its own end. So to come back it also needs the
- * records for which it was removed. */
 static bool may_join(const struct partition *p, const struct follower *f)
 {
-    return !f->in_isr && f->durable_end >= p->high_watermark && f->durable_end >= p->epoch_start &&
-           f->durable_end >= f->rejoin_end && f->log_start >= log_start_offset(p->log) &&
-           f->log_start <= remote_highest_start(p->remote, log_start_offset(p->log)) &&
-           follower_is_current(p, f);
+    return follower_has_caught_up(p, f) && !follower_is_spared(p, f);
 }
 
 /* Returns true if the follower is in the maximal set, or is about to be proposed. The latter keeps
@@ -228,7 +220,7 @@ static bool counts(const struct partition *p, const struct follower *f)
 bool isr_counts(const struct partition *p, int32_t broker)
 {
     const struct follower *f = isr_find(p, broker);
-    return f != NULL && counts(p, f);
+    return f != NULL && (counts(p, f) || f->trailing.node != NULL);
 }
 
 bool isr_relies_on(const struct partition *p, int32_t broker)
@@ -290,6 +282,27 @@ int64_t isr_committed_end(const struct partition *p)
     return max_i64(end, p->high_watermark);
 }
 
+int64_t isr_commit(struct partition *p)
+{
+    int64_t end = isr_committed_end(p);
+    if (list_empty(&p->replicas->backlogs)) {
+        return end;
+    }
+    struct follower *followers = p->isr.followers, *after = followers + p->isr.n_followers;
+    for (struct follower *f = followers; f < after; f++) {
+        follower_review_trailing(p, f);
+        if (f->trailing.node != NULL) {
+            end = trailing_limit(p, f, follower_is_spared(p, f), end);
+        }
+    }
+    for (struct follower *f = followers; f < after; f++) {
+        if (f->trailing.node != NULL) {
+            trailing_commit(p, f, end);
+        }
+    }
+    return end;
+}
+
 bool isr_has_converged(const struct partition *p)
 {
     for (unsigned i = 0; i < p->isr.n_followers; i++) {
@@ -336,7 +349,8 @@ static void queue_proposal(struct partition *p)
 }
 
 /* A member that has not fetched in this epoch may be the former leader. Nothing is committed
- * without that member while it could still serve clients from its own state (rule 12). */
+ * without that member while it could still serve clients from its own state (rule 12). The
+ * controller keeps such a member too, unless it runs release 1.1.0 or earlier. */
 static bool may_still_lead(const struct partition *p, const struct follower *f, uint64_t now)
 {
     return f->broker_epoch == -1 && now < p->isr.former_lease_end_ns;
@@ -344,13 +358,7 @@ static bool may_still_lead(const struct partition *p, const struct follower *f, 
 
 static bool lags(const struct partition *p, const struct follower *f, uint64_t now, uint64_t limit)
 {
-    return f->in_isr && f->durable_end < log_end(p->log) && f->caught_up_ns + limit < now &&
-           !may_still_lead(p, f, now);
-}
-
-static uint64_t lag_limit(const struct replicas *r)
-{
-    return isr_setting_ns(r, SETTING_REPLICA_LAG_TIME_MAX_MS);
+    return f->in_isr && follower_lags(p, f, limit) && !may_still_lead(p, f, now);
 }
 
 /* Fills in the set to propose; returns false if no proposal is needed. */
@@ -439,6 +447,7 @@ static void isr_add_partition(struct proposal *proposal, struct partition *p, ui
         &proposal->request.partitions[proposal->request.n_partitions];
     struct meta_change_isr_request_member *members =
         arena_zalloc_array(&proposal->arena, p->isr.n_followers + 1, sizeof *members);
+    int32_t *informed = arena_alloc_array(&proposal->arena, p->isr.n_followers, sizeof *informed);
     int32_t n;
     if (p->role != PARTITION_LEADER || !isr_choose(p, members, &n, now, limit)) {
         return;
@@ -451,7 +460,14 @@ static void isr_add_partition(struct proposal *proposal, struct partition *p, ui
         .isr = members,
         .n_isr = n,
         .n_void_epochs = isr_due_void_epochs(p),
+        .informed = informed,
     };
+    for (unsigned i = 0; i < p->isr.n_followers; i++) {
+        const struct follower *f = &p->isr.followers[i];
+        if (f->in_isr && f->broker_epoch != -1 && lags(p, f, now, limit)) {
+            informed[to->n_informed++] = f->broker;
+        }
+    }
     proposal->request.n_partitions++;
     check(!p->isr.proposing || p->isr.unknown); /* rule 9: one change at a time */
     p->isr.proposing = true;
@@ -466,7 +482,7 @@ static void isr_send_proposals(struct loop_task *task)
     }
     const struct image_broker *self = replicas_self(r);
     struct proposal *proposal = mem_zalloc(sizeof *proposal);
-    uint64_t now = loop_now_ns(r->loop), limit = lag_limit(r);
+    uint64_t now = loop_now_ns(r->loop), limit = isr_lag_limit(r);
     struct list *it;
 
     arena_init(&proposal->arena, 0);
@@ -516,6 +532,9 @@ void isr_progress(struct partition *p, int32_t broker, int64_t broker_epoch,
         ends->durable_end > ends->end) {
         return;
     }
+    if (f->trailing.node != NULL) {
+        trailing_progress(p, f, ends->durable_end);
+    }
     f->log_start = ends->log_start;
     f->recalled = ends->recalled;
     f->end = ends->end;
@@ -533,7 +552,7 @@ void isr_progress(struct partition *p, int32_t broker, int64_t broker_epoch,
         f->mark_ns = now;
     }
 
-    if (may_join(p, f) || isr_awaits_void_epochs(p)) {
+    if (follower_consider(p, f) || isr_awaits_void_epochs(p)) {
         queue_proposal(p);
     }
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
@@ -590,8 +609,9 @@ static void isr_find_lagging(struct replica_scan *scan, struct partition *p)
 void isr_consider(struct partition *p)
 {
     bool wants = p->isr.unknown || isr_awaits_void_epochs(p);
-    for (unsigned i = 0; i < p->isr.n_followers && !wants; i++) {
-        wants = may_join(p, &p->isr.followers[i]);
+    for (unsigned i = 0; i < p->isr.n_followers; i++) {
+        follower_review_trailing(p, &p->isr.followers[i]);
+        wants |= follower_consider(p, &p->isr.followers[i]);
     }
     if (wants && p->role == PARTITION_LEADER) {
         queue_proposal(p);
@@ -618,7 +638,7 @@ void isr_broker_changed(struct replicas *r)
 
 void isr_check_lag(struct replicas *r)
 {
-    r->proposer.lag_ns = lag_limit(r);
+    r->proposer.lag_ns = isr_lag_limit(r);
     replica_scan_start(&r->proposer.lag_scan);
     timer_set_in(&r->proposer.lag_timer, r->proposer.lag_ns / 2);
 }
@@ -628,13 +648,20 @@ static void isr_lag_is_due(struct timer *timer)
     isr_check_lag(container_of(timer, struct replicas, proposer.lag_timer));
 }
 
+static void isr_assumption_ends(struct timer *timer)
+{
+    replica_scan_start(&container_of(timer, struct isr_proposer, assumption_timer)->join_scan);
+}
+
 void isr_proposer_init(struct replicas *r)
 {
     list_init(&r->proposer.queue);
+    list_init(&r->backlogs);
     loop_task_init(&r->proposer.send, isr_send_proposals);
     replica_scan_init(&r->proposer.join_scan, r, isr_find_joining, NULL);
     replica_scan_init(&r->proposer.lag_scan, r, isr_find_lagging, NULL);
     timer_init(&r->proposer.lag_timer, r->loop, isr_lag_is_due);
+    timer_init(&r->proposer.assumption_timer, r->loop, isr_assumption_ends);
 }
 
 void isr_proposer_stop(struct replicas *r)
@@ -643,4 +670,5 @@ void isr_proposer_stop(struct replicas *r)
     replica_scan_stop(&r->proposer.join_scan);
     replica_scan_stop(&r->proposer.lag_scan);
     timer_cancel(&r->proposer.lag_timer);
+    timer_cancel(&r->proposer.assumption_timer);
 }

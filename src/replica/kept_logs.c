@@ -7,6 +7,7 @@
 #include <chronik/meta/features.h>
 #include <chronik/meta/kept.h>
 #include <chronik/meta/meta.h>
+#include <chronik/meta/stray_restore.h>
 #include <chronik/replica/kept_range.h>
 #include <chronik/replica/trusted_clock.h>
 #include <inttypes.h>
@@ -58,7 +59,10 @@ static int64_t kept_period_ends_ms(struct replicas *r, int64_t since_ms, int64_t
 
 int64_t kept_topic_ends_ms(struct replicas *r, const struct image_topic *deleted)
 {
-    return kept_period_ends_ms(r, deleted->deleted_ms, kept_own_delay_ms(deleted));
+    /* Such a topic still gives up its space, or a recopy could fill the disks and never end. */
+    bool is_last_copy = image_kept_awaits_refill(meta_image(r->meta), deleted);
+    return kept_period_ends_ms(r, is_last_copy ? kept_now_ms(r) : deleted->deleted_ms,
+                               kept_own_delay_ms(deleted));
 }
 
 static bool kept_policy_applies(struct grace_policy *policy, const struct log *log,
@@ -78,12 +82,14 @@ static bool kept_policy_applies(struct grace_policy *policy, const struct log *l
     }
     terms->since_ms = is_held && log_local_start(log) < log_end(log) ? 0 : kept_now_ms(r);
     terms->delay_ms = delay_ms;
+    terms->counts_files =
+        terms->kind == STRAY_KIND_DELETED && image_level(image) >= LEVEL_OF_CHECKED_RESTORES;
     return true;
 }
 
-static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct stray_dir *dir)
+/* Returns when the directory is due if it is not the source of a restore. */
+static int64_t kept_dir_ends_ms(struct replicas *r, const struct stray_dir *dir)
 {
-    struct replicas *r = container_of(policy, struct replicas, kept_logs.policy);
     const struct image *image = meta_image(r->meta);
     const struct stray_terms *terms = &dir->terms;
     int64_t own_ms = GRACE_PERMANENT;
@@ -118,18 +124,91 @@ static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct str
     return max_i64(kept_topic_ends_ms(r, deleted), terms->since_ms > 0 ? own_ms : 0);
 }
 
-/* ---- deleting records -------------------------------------------------------------------------*/
+/* ---- holds --------------------------------------------------------------------------------------
+ *
+ * Each sign of life of a restore begins the grace period of its sources anew. Until that period
+ * ends, and for at least STRAY_HOLD_MIN_MS, an unfinished restore also keeps them from giving up
+ * their space. The first hold of a directory has no target, and lasts only for that minimum. It
+ * serves a restore that has no topic yet, or that finds all other holds in use. */
 
-/* Returns true if the bucket has records that the leader's disk may lack. */
-static bool kept_needs_bucket(const struct partition *p)
+static bool kept_hold_is_active(struct replicas *r, int64_t delay_ms, const struct stray_hold *hold)
 {
-    return !remote_allows_compaction(p->remote) ||
-           log_start_offset(p->log) < log_local_start(p->log);
+    const struct image *image = meta_image(r->meta);
+    bool has_target = !uuid_is_zero(&hold->target);
+    int64_t ends_ms = max_i64(kept_period_ends_ms(r, hold->renewed_ms, STRAY_HOLD_MIN_MS),
+                              has_target ? kept_period_ends_ms(r, hold->renewed_ms, delay_ms) : 0);
+    if (hold->renewed_ms <= 0 ||
+        (r->trusted_clock != NULL && trusted_clock_ms(r->trusted_clock) >= ends_ms)) {
+        return false;
+    }
+    const struct image_topic *target = image_topic_by_id(image, &hold->target);
+    if (target != NULL) {
+        return image_topic_is_being_restored(target);
+    }
+    /* After a start, the metadata may not have reached the target's creation yet. */
+    return !has_target || (!image_has_deleted(image, &hold->target) && !replicas_hold_lease(r));
 }
+
+void kept_renew_hold(struct replicas *r, const struct stray_dir *dir, const struct uuid *target,
+                     struct stray_hold ret_holds[STRAY_HOLDS])
+{
+    size_t own = 0, unused = 0;
+    for (size_t i = 0; i < STRAY_HOLDS; i++) {
+        ret_holds[i] = dir->holds != NULL ? dir->holds[i] : (struct stray_hold){ 0 };
+        if (i > 0 && !uuid_is_zero(target)) {
+            own = uuid_equal(&ret_holds[i].target, target) ? i : own;
+            unused = kept_hold_is_active(r, dir->terms.delay_ms, &ret_holds[i]) ? unused : i;
+        }
+    }
+    size_t at = own > 0 ? own : unused;
+    ret_holds[0] = (struct stray_hold){ 0 }; /* a hold with a target takes its place */
+    ret_holds[at] = (struct stray_hold){ at > 0 ? *target : UUID_ZERO, kept_now_ms(r) };
+}
+
+const struct image_topic *kept_dir_holder(struct replicas *r, const struct stray_dir *dir)
+{
+    const struct image_topic *holder = NULL;
+    for (size_t i = 0; dir->holds != NULL && i < STRAY_HOLDS && holder == NULL; i++) {
+        if (kept_hold_is_active(r, dir->terms.delay_ms, &dir->holds[i])) {
+            holder = image_topic_by_id(meta_image(r->meta), &dir->holds[i].target);
+        }
+    }
+    return holder;
+}
+
+/* Returns the end of the grace period that the hold has begun, 0 without a hold, or GRACE_HELD.
+ * Deleting an unfinished target also begins the grace period anew. */
+static int64_t kept_hold_ends_ms(struct replicas *r, int64_t delay_ms,
+                                 const struct stray_hold *hold)
+{
+    if (kept_hold_is_active(r, delay_ms, hold)) {
+        return GRACE_HELD;
+    }
+    const struct image_topic *target = image_kept_topic(meta_image(r->meta), &hold->target);
+    bool is_abandoned = target != NULL && image_topic_is_being_restored(target);
+    int64_t since_ms = max_i64(hold->renewed_ms, is_abandoned ? target->deleted_ms : 0);
+    return since_ms > 0 ? kept_period_ends_ms(r, since_ms, delay_ms) : 0;
+}
+
+/* An order to drop the source overrides the holds. */
+static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct stray_dir *dir)
+{
+    struct replicas *r = container_of(policy, struct replicas, kept_logs.policy);
+    int64_t ends_ms = kept_dir_ends_ms(r, dir);
+    if (dir->holds == NULL || ends_ms == 0 || ends_ms >= GRACE_HELD) {
+        return ends_ms;
+    }
+    for (const struct stray_hold *hold = dir->holds; hold < dir->holds + STRAY_HOLDS; hold++) {
+        ends_ms = max_i64(ends_ms, kept_hold_ends_ms(r, dir->terms.delay_ms, hold));
+    }
+    return ends_ms;
+}
+
+/* ---- deleting records -------------------------------------------------------------------------*/
 
 static int kept_move_start(struct partition *p, int64_t offset)
 {
-    if (kept_needs_bucket(p)) {
+    if (partition_needs_bucket(p)) {
         kept_range_extend(p, offset);
     }
     return partition_delete_records(p, offset);
@@ -158,10 +237,10 @@ static bool kept_policy_prefix_kept(struct grace_policy *policy, const struct lo
     return true;
 }
 
-/* The disk keeps only the records that the bucket does not have. */
+/* Below LEVEL_OF_HIDING, the disk keeps only the records that the bucket does not have. */
 static int kept_delete_records(struct partition *p, int64_t offset, const char *why)
 {
-    const struct image_remote *range = kept_needs_bucket(p) ? remote_range(p->remote) : NULL;
+    const struct image_remote *range = partition_needs_bucket(p) ? remote_range(p->remote) : NULL;
     int64_t from = range != NULL ? range->end : 0;
     if (offset <= log_high_watermark(p->log) && log_keep_prefix(p->log, from, offset, why)) {
         return 0;
@@ -169,12 +248,30 @@ static int kept_delete_records(struct partition *p, int64_t offset, const char *
     return kept_move_start(p, offset);
 }
 
-int kept_trim_records(struct partition *p, int64_t offset)
+int64_t kept_records_ends_ms(struct partition *p, int64_t since_ms, const struct stray_hold *hold)
 {
-    return kept_delete_records(p, offset, "trimmed");
+    struct replicas *r = p->replicas;
+    int64_t delay_ms = kept_own_delay_ms(image_topic_by_id(meta_image(r->meta), &p->topic->id));
+    if (partition_needs_bucket(p)) {
+        delay_ms = max_i64(kept_period_ends_ms(r, 0, delay_ms), kept_range_ends_ms(r, 0));
+    }
+    return max_i64(kept_period_ends_ms(r, since_ms, delay_ms),
+                   hold != NULL ? kept_hold_ends_ms(r, delay_ms, hold) : 0);
 }
 
-bool kept_expire_records(struct partition *p, int64_t offset)
+int kept_trim_records(struct partition *p, int64_t offset)
+{
+    if (image_level(meta_image(p->replicas->meta)) < LEVEL_OF_HIDING) {
+        return kept_delete_records(p, offset, "trimmed");
+    }
+    bool is_hidden = !remote_start_ends_loss(p->remote, offset) &&
+                     hidden_hide(p, offset, kept_now_ms(p->replicas));
+    return is_hidden ? 0 : partition_delete_records(p, offset);
+}
+
+/* Rule H5. The records that were hidden late in the period after a lowering still have their own
+ * period. Further records go with the last of them, so that hiding ends. */
+bool kept_expire_records(struct partition *p, int64_t offset, bool spares_hidden)
 {
     struct replicas *r = p->replicas;
     const struct image *image = meta_image(r->meta);
@@ -183,19 +280,31 @@ bool kept_expire_records(struct partition *p, int64_t offset)
         return false;
     }
     int64_t since_ms = kept_lowered_ms(image, topic, config_layers_of(image, r->node_id, r->file));
-    int64_t ends_ms = kept_period_ends_ms(r, since_ms, kept_own_delay_ms(topic));
-    if (kept_needs_bucket(p)) {
-        ends_ms = max_i64(ends_ms, kept_range_ends_ms(r, since_ms));
+    int64_t ends_ms = since_ms > 0 ? kept_records_ends_ms(p, since_ms, NULL) : 0;
+    int64_t now_ms = kept_now_ms(r);
+    if (image_level(image) < LEVEL_OF_HIDING) {
+        return now_ms < ends_ms && kept_delete_records(p, offset, "the retention was lowered") == 0;
     }
-    return since_ms > 0 && kept_now_ms(r) < ends_ms &&
-           kept_delete_records(p, offset, "the retention was lowered") == 0;
+    if (now_ms < ends_ms || spares_hidden || hidden_is_held(p)) {
+        return hidden_hide(p, offset, now_ms);
+    }
+    return since_ms > 0 && now_ms < kept_records_ends_ms(p, ends_ms, NULL) &&
+           log_visible_start(p->log) > log_start_offset(p->log) && hidden_hide(p, offset, ends_ms);
 }
 
-static bool kept_policy_expires(struct grace_policy *policy, const struct log *log, int64_t offset)
+static bool kept_policy_expires(struct grace_policy *policy, const struct log *log, int64_t offset,
+                                bool spares_hidden)
 {
     struct partition *p =
         replicas_partition_of(container_of(policy, struct replicas, kept_logs.policy), log);
-    return p != NULL && kept_expire_records(p, offset);
+    return p != NULL && kept_expire_records(p, offset, spares_hidden);
+}
+
+static bool kept_policy_makes_room(struct grace_policy *policy, const struct store *store,
+                                   const struct shortage *shortage)
+{
+    return hidden_make_room(container_of(policy, struct replicas, kept_logs.policy), store,
+                            shortage);
 }
 
 /* ---- the timer --------------------------------------------------------------------------------*/
@@ -219,6 +328,7 @@ static void kept_logs_expire(struct timer *timer)
         }
         store_erase_journal(store, journal_ns);
     }
+    hidden_logs_tick(r);
     timer_set_in(timer, NS_PER_S);
 }
 
@@ -227,6 +337,7 @@ void kept_logs_init(struct replicas *r)
     r->kept_logs.policy = (struct grace_policy){ .applies = kept_policy_applies,
                                                  .ends_ms = kept_policy_ends_ms,
                                                  .expires = kept_policy_expires,
+                                                 .makes_room = kept_policy_makes_room,
                                                  .prefix_kept = kept_policy_prefix_kept };
     r->kept_logs.default_index = UINT64_MAX;
     timer_init(&r->kept_logs.timer, r->loop, kept_logs_expire);

@@ -112,13 +112,12 @@ bool mirrored_takes_markers(const struct partition *p)
  * partition, and taken records of the transaction. */
 enum kafka_error mirrored_drop_marker(const struct partition *p)
 {
-    const struct replicas *r = p->replicas;
     enum kafka_error error = partition_check_append(p, false);
     if (error != KAFKA_NONE) {
         return error;
     }
     bool is_certain = p->topic->kind == TOPIC_KIND_MIRRORED &&
-                      mirrored_metadata(p)->stage != MIRROR_STAGE_WAITING && replicas_are_sure(r);
+                      mirrored_metadata(p)->stage != MIRROR_STAGE_WAITING && partition_is_sure(p);
     return is_certain ? KAFKA_NONE : KAFKA_NOT_ENOUGH_REPLICAS;
 }
 
@@ -129,6 +128,10 @@ void mirrored_epoch_end(const struct partition *p, int32_t epoch, int32_t *ret_e
     const struct image_topic *topic = m != NULL ? mirrored_topic(p) : NULL;
     if (topic == NULL || epoch < topic->foreign_from || epoch >= topic->first_epoch) {
         log_epoch_end(p->log, epoch, ret_epoch, ret_end);
+        if (*ret_end >= 0 && *ret_end < log_hidden_end(p->log)) { /* Kafka has forgotten it */
+            *ret_epoch = epoch;
+            *ret_end = log_hidden_end(p->log);
+        }
         return;
     }
     *ret_epoch = epoch;

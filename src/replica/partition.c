@@ -115,11 +115,11 @@ static void notify_followers(struct partition *p)
 
 /* For a leader, what the in-sync set has; for a follower, the leader's high watermark as far as it
  * is durable here. */
-static int64_t committed_end(const struct partition *p)
+static int64_t committed_end(struct partition *p)
 {
     switch (p->role) {
     case PARTITION_LEADER:
-        return isr_committed_end(p);
+        return isr_commit(p);
     case PARTITION_FOLLOWER:
         return min_i64(p->following.leader_high_watermark, log_durable_end(p->log));
     default:
@@ -132,7 +132,8 @@ static void warn_of_hanging_transaction(struct partition *p)
 {
     enum { LONG_S = 3600 };
     uint64_t now_ns = loop_now_ns(p->replicas->loop);
-    if (p->stable_end == p->high_watermark || p->role != PARTITION_LEADER) {
+    if (p->stable_end == p->high_watermark || p->role != PARTITION_LEADER ||
+        log_is_searching_txns(p->log)) {
         p->unstable_since_ns = 0;
     } else if (p->unstable_since_ns == 0) {
         p->unstable_since_ns = now_ns;
@@ -160,7 +161,7 @@ static void track_uncommitted(struct partition *p, bool has_advanced)
 }
 
 /* The high watermark is at least the local start, whether or not the records below were committed.
- * The last stable offset mostly follows it, but may wait for a search of the log. */
+ * The decided end mostly follows it, but may wait for a search of the log. */
 static void move_high_watermark(struct partition *p)
 {
     int64_t end = max_i64(committed_end(p), log_local_start(p->log));
@@ -173,7 +174,7 @@ static void move_high_watermark(struct partition *p)
         log_set_high_watermark(p->log, end);
     }
     track_uncommitted(p, moved);
-    int64_t stable_end = log_last_stable_offset(p->log, p->high_watermark);
+    int64_t stable_end = log_decided_end(p->log, p->high_watermark);
     if (moved || stable_end != p->stable_end) {
         p->unstable_since_ns = stable_end != p->stable_end ? 0 : p->unstable_since_ns;
         p->stable_end = stable_end;
@@ -205,6 +206,7 @@ static void partition_become_leader(struct partition *p)
     check(p->following.fetcher == NULL); /* rule 10: the tail is final */
     state_move(PARTITION_STATES, &p->role, PARTITION_LEADER);
     p->replicas->n_leaders++;
+    hidden_follow(p, partition_metadata(p), false); /* its log may end below the hidden records */
     if (p->remote != NULL) {
         remote_wake(p->remote); /* before any request: the log start, lost markers */
     }
@@ -262,6 +264,17 @@ int partition_delete_records(struct partition *p, int64_t offset)
     return error;
 }
 
+int64_t partition_deleted_end(const struct partition *p)
+{
+    return max_i64(p->low_watermark, log_hidden_end(p->log));
+}
+
+bool partition_needs_bucket(const struct partition *p)
+{
+    return !remote_allows_compaction(p->remote) ||
+           log_start_offset(p->log) < log_local_start(p->log);
+}
+
 static void log_moved(void *arg)
 {
     struct partition *p = arg;
@@ -298,6 +311,7 @@ static void open_log(struct partition *p)
         p->log =
             store_create(store, &topic->id, text_of(topic->name), p->index, &topic->config.log);
     }
+    replica_note_twin(p);
     if (p->log != NULL) {
         check(log_store(p->log) == p->dir.store); /* rule 26 */
         partition_configure_log(p);
@@ -315,7 +329,9 @@ static void close_log(struct partition *p)
         remote_close_log(p->remote);
     }
     if (p->log != NULL) {
+        hidden_close(p);
         log_discard_cancel(&p->following.discard);
+        only_copy_reset(&p->only_copy);
         log_listen(p->log, NULL, NULL);
         p->forgotten = partition_aborted_forgotten(p) + 1;
     }
@@ -340,7 +356,9 @@ struct partition *partition_new(struct replicas *replicas, struct topic_replicas
     list_init(&p->durable_waits);
     list_init(&p->watches);
     list_init(&p->dir.link);
+    list_init(&p->dir.twin_link);
     isr_init(&p->isr);
+    only_copy_init(p);
     following_init(&p->following, replicas->loop);
     loop_task_init(&p->advance, partition_advance);
     state_start(PARTITION_STATES, &p->role, PARTITION_OFFLINE);
@@ -381,6 +399,7 @@ void partition_free(struct partition *p, enum partition_end end)
         remote_partition_free(p->remote);
     }
     list_remove(&p->dir.link);
+    list_remove(&p->dir.twin_link);
     for (size_t i = 0; end == PARTITION_DELETED && i < p->replicas->stores->n; i++) {
         struct log *log = replica_log_in(p, p->replicas->stores->items[i]);
         if (log != NULL) {
@@ -442,6 +461,7 @@ const struct image_partition *partition_metadata(const struct partition *p)
 void partition_reopen(struct partition *p)
 {
     const struct image_partition *state = partition_metadata(p);
+    hidden_close(p);
     open_log(p);
     leave_role(p, PARTITION_OFFLINE);
     if (state != NULL) {
@@ -455,13 +475,33 @@ static void partition_reported(void *arg, enum kafka_error error, const void *re
     (void)arg, (void)error, (void)response;
 }
 
+/* The only copy of a partition has no successor. */
+static bool partition_has_damage_to_report(const struct partition *p,
+                                           const struct image_partition *state)
+{
+    bool is_only = state->leader == p->replicas->node_id && state->n_isr == 1 && state->n_elr == 0;
+    return log_damage(p->log) != NULL && state->leader >= 0 && !is_only;
+}
+
+bool partition_is_yielding(const struct partition *p)
+{
+    const struct image_partition *state =
+        p->log != NULL && log_damage(p->log) != NULL ? partition_metadata(p) : NULL;
+    return (state != NULL && partition_has_damage_to_report(p, state)) ||
+           log_dirs_may_count_as_offline(p->replicas, p->dir.store);
+}
+
+bool partition_is_sure(const struct partition *p)
+{
+    return replicas_serve(p->replicas, SERVES_FINAL_ANSWERS) && !partition_is_yielding(p);
+}
+
 void partition_report_damage(struct partition *p, const struct image_partition *state)
 {
     struct replicas *r = p->replicas;
     const struct image_broker *self = replicas_self(r);
-    bool leads = state->leader == r->node_id;
-    if (log_damage(p->log) == NULL || p->following.discard.op != NULL || self == NULL ||
-        state->leader < 0 || (leads && state->n_isr == 1 && state->n_elr == 0)) {
+    if (!partition_has_damage_to_report(p, state) || p->following.discard.op != NULL ||
+        self == NULL) {
         return;
     }
     const struct meta_report_damage_request request = { .epoch = self->epoch,
@@ -567,6 +607,9 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
         follow_directory(p, state);
     }
     remote_follow(p, state);
+    if (hidden_follow(p, state, new_epoch)) {
+        notify_clients(p);
+    }
     replica_status_update(p, state, new_epoch);
     if (p->log == NULL || store_is_offline(p->dir.store) ||
         !partition_keeps_log(p, state->leader == p->replicas->node_id, new_epoch)) {
@@ -646,9 +689,15 @@ enum kafka_error partition_check_replica(const struct partition *p, int32_t clie
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER && serves ? KAFKA_NONE : error;
 }
 
+int64_t partition_stable_offset(const struct partition *p)
+{
+    int64_t start = min_i64(log_hidden_end(p->log), p->high_watermark);
+    return max_i64(log_last_stable_offset(p->log, p->high_watermark), start);
+}
+
 int64_t partition_visible_end(const struct partition *p, bool committed)
 {
-    return committed ? log_last_stable_offset(p->log, p->high_watermark) : p->high_watermark;
+    return committed ? log_decided_end(p->log, p->high_watermark) : p->high_watermark;
 }
 
 uint32_t partition_aborted_forgotten(const struct partition *p)

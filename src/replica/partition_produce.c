@@ -228,14 +228,15 @@ static struct sequence_facts partition_collect_facts(struct partition *p, struct
     uint64_t leading_ns = loop_now_ns(p->replicas->loop) - p->epoch_start_ns;
     facts.family = produce->family;
     facts.is_outdated = partition_has_outdated_producer(p, b->producer_id);
-    facts.follows_refusal = refusals_precede(p, b);
-    facts.follows_wait = facts.follows_refusal && log_has_refused_producers(p->log);
+    bool is_next_after_refusal = refusals_precede(p, b);
+    facts.follows_refusal = is_next_after_refusal || refusals_await_rewind(p, b);
+    facts.follows_wait = is_next_after_refusal && log_has_refused_producers(p->log);
     facts.follows_failover = p->leader_epoch > 0 && leading_ns < ms_to_ns(PRODUCER_RETRY_MS);
     facts.predates_failback = produce->since_ns < p->failback_ns;
     facts.is_rewind = produce->is_rewind;
     facts.is_unanswered = produce->acks == 0;
     facts.from_zero = produce->from_zero;
-    facts.is_handing_over = !replicas_are_sure(p->replicas);
+    facts.is_handing_over = !partition_is_sure(p);
     facts.lacks_room = standing_is_stranger(standing) &&
                        !log_make_room_for_producer(p->log, produce_principal(produce));
     return facts;
@@ -292,6 +293,7 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
     case SEQUENCE_VERIFY:
         return PRODUCE_NEEDS_PERMIT;
     case SEQUENCE_REWIND:
+        refusals_add_rewind(p, b);
         produce->follows_gap = true;
         return partition_refuse(produce, KAFKA_NOT_LEADER_OR_FOLLOWER,
                                 "an earlier batch may be missing: retry from the oldest batch");

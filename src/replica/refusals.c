@@ -36,9 +36,26 @@ bool refusals_precede(const struct partition *p, const struct batch *b)
            fingerprints_contain(&p->replicas->refusals, refusals_by_name(p, b, sequence));
 }
 
+static uint64_t refusals_by_producer(const struct partition *p, const struct batch *b)
+{
+    const struct batch any = { .producer_id = b->producer_id, .producer_epoch = -1 };
+    return refusals_by_id(p, &any, -1);
+}
+
+void refusals_add_rewind(const struct partition *p, const struct batch *b)
+{
+    fingerprints_add(&p->replicas->refusals, refusals_by_producer(p, b));
+}
+
+bool refusals_await_rewind(const struct partition *p, const struct batch *b)
+{
+    return fingerprints_contain(&p->replicas->refusals, refusals_by_producer(p, b));
+}
+
 void refusals_remove(const struct partition *p, const struct batch *b)
 {
     int32_t sequence = batch_next_sequence(b);
     fingerprints_remove(&p->replicas->refusals, refusals_by_id(p, b, sequence));
     fingerprints_remove(&p->replicas->refusals, refusals_by_name(p, b, sequence));
+    fingerprints_remove(&p->replicas->refusals, refusals_by_producer(p, b));
 }

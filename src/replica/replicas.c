@@ -358,6 +358,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     throttles_init(r);
     strays_init(r);
     kept_logs_init(r);
+    hidden_logs_init(r);
     log_dirs_init(r);
     replica_stats_init(r);
     catch_up_init(r);
@@ -388,6 +389,7 @@ void replicas_release(struct replicas *r)
     full_disk_stop(r);
     strays_release(r);
     kept_logs_stop(r);
+    hidden_logs_release(r);
     response_memory_release(&r->responses);
 }
 
@@ -433,11 +435,6 @@ void replicas_each(const struct replicas *r, void (*visit)(struct partition *p, 
             }
         }
     }
-}
-
-bool replicas_are_sure(const struct replicas *r)
-{
-    return replicas_hold_lease(r) && !r->is_handing_over;
 }
 
 bool replicas_may_delete(const struct replicas *r)

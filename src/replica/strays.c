@@ -74,6 +74,18 @@ static bool stray_may_have_diverged(const struct stray *stray, const struct log 
            (log_end(log) > log_local_start(log) && log_last_epoch(log) < election);
 }
 
+/* Returns true if the first record that the bucket lacks precedes an unclean election, whose winner
+ * may begin above that record (rule T18). */
+static bool stray_may_fill_gap(const struct log *log, const struct image_partition *p)
+{
+    if (p->remote == NULL || p->remote->manifest == 0 || log_end(log) <= p->remote->end ||
+        log_end(log) == log_local_start(log)) {
+        return false;
+    }
+    int64_t first = max_i64(p->remote->end, log_local_start(log));
+    return log_epoch_at(log, first) < only_copy_election_epoch(p);
+}
+
 /* Returns false if the reason does not hold yet. */
 static bool stray_discard(struct stray *stray, struct log *log)
 {
@@ -95,7 +107,8 @@ static bool stray_discard(struct stray *stray, struct log *log)
         image_partition(meta_image(stray->replicas->meta), &stray->topic_id, stray->index);
     bool known = p != NULL && p->leader >= 0 && p->recovery != IMAGE_UNDECIDED;
     discard->n_in_sync = known ? p->n_isr : 0;
-    if (known && discard->reason == DISCARD_MOVED && stray_may_have_diverged(stray, log, p)) {
+    if (known && discard->reason == DISCARD_MOVED &&
+        (stray_may_have_diverged(stray, log, p) || stray_may_fill_gap(log, p))) {
         discard->reason = DISCARD_UNASSIGNED;
     }
 

@@ -37,6 +37,10 @@ const char *client_file_check(const struct client_file *file, bool is_librdkafka
                : NULL;
 }
 
+/* A client gives up a silent node after these times. docs/operate/checklist.md has their cost. */
+#define REQUEST_TIMEOUT_MS "3000"
+#define CONNECT_TIMEOUT_MS "1000"
+
 /* ---- Java -------------------------------------------------------------------------------------*/
 
 static void client_file_quote(struct buf *out, const char *name, struct text value)
@@ -78,6 +82,10 @@ void client_file_put_java(const struct client_file *file, struct buf *out)
         properties_put(out, "ssl.truststore.type", text_of("PEM"));
         properties_put(out, "ssl.truststore.certificates", file->trusted);
     }
+    if (file->has_short_timeouts) {
+        properties_put(out, "request.timeout.ms", text_of(REQUEST_TIMEOUT_MS));
+        properties_put(out, "socket.connection.setup.timeout.ms", text_of(CONNECT_TIMEOUT_MS));
+    }
     if (file->registry.len > 0) {
         properties_put(out, "schema.registry.url", file->registry);
     }
@@ -112,6 +120,10 @@ void client_file_put_librdkafka(const struct client_file *file, struct buf *out)
         client_file_put(out, "ssl.ca.location", file->trusted_file);
     } else if (file->trusted.len > 0) {
         properties_put(out, "ssl.ca.pem", file->trusted);
+    }
+    if (file->has_short_timeouts) {
+        client_file_put(out, "socket.timeout.ms", text_of(REQUEST_TIMEOUT_MS));
+        client_file_put(out, "socket.connection.setup.timeout.ms", text_of(CONNECT_TIMEOUT_MS));
     }
     if (file->registry.len > 0) { /* librdkafka refuses settings that it does not know */
         client_file_put(out, "# schema.registry.url", file->registry);

@@ -28,6 +28,27 @@ struct oauth *oauth_new(const struct oauth_options *options)
     return oauth;
 }
 
+static void oauth_set_message(struct oauth *oauth, struct text token)
+{
+    struct buf message = { 0 };
+    buf_printf(&message, "n,,\1auth=Bearer %.*s\1", TEXT_ARG(token));
+    for (struct text rest = oauth->options.extensions; rest.len > 0;) {
+        struct text extension = text_trim(text_cut(&rest, ','));
+        buf_printf(&message, "%.*s\1", TEXT_ARG(extension));
+    }
+    buf_put_u8(&message, 1);
+    crypto_wipe_buf(&oauth->message);
+    oauth->message = message;
+}
+
+struct oauth *oauth_new_fixed(struct text token)
+{
+    struct oauth *oauth = oauth_new(&(struct oauth_options){ .url = "" });
+    oauth->is_fixed = true;
+    oauth_set_message(oauth, token);
+    return oauth;
+}
+
 void oauth_free(struct oauth *oauth)
 {
     if (oauth != NULL) {
@@ -91,19 +112,11 @@ static void oauth_fail(struct oauth_request *request, int error, const char *why
 static void oauth_take_token(struct oauth_request *request, struct text token, int64_t lifetime_s)
 {
     struct oauth *oauth = request->oauth;
-    struct buf message = { 0 };
     if (!oauth_is_all(token, isgraph)) {
         oauth_fail(request, -ENOKEY, "the access token is missing or malformed", TEXT_NULL);
         return;
     }
-    buf_printf(&message, "n,,\1auth=Bearer %.*s\1", TEXT_ARG(token));
-    for (struct text rest = oauth->options.extensions; rest.len > 0;) {
-        struct text extension = text_trim(text_cut(&rest, ','));
-        buf_printf(&message, "%.*s\1", TEXT_ARG(extension));
-    }
-    buf_put_u8(&message, 1);
-    crypto_wipe_buf(&oauth->message);
-    oauth->message = message;
+    oauth_set_message(oauth, token);
     lifetime_s = min_i64(max_i64(lifetime_s, 0), OAUTH_LIFETIME_MAX_S);
     oauth->renew_ns = loop_now_ns(request->loop) + (uint64_t)lifetime_s * NS_PER_S / 2;
     request->done(request, 0, NULL);
@@ -181,7 +194,7 @@ static void oauth_post(struct oauth_request *request)
 void oauth_request_start(struct oauth_request *request)
 {
     const char *path = oauth_url_path(request->oauth->options.url);
-    if (loop_now_ns(request->loop) < request->oauth->renew_ns) {
+    if (request->oauth->is_fixed || loop_now_ns(request->loop) < request->oauth->renew_ns) {
         request->done(request, 0, NULL);
     } else if (path == NULL) {
         oauth_post(request);

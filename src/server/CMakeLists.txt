@@ -7,6 +7,7 @@ chronik_layer(server
     clients/conn_job.c
     clients/conn_quota.c
     clients/conn_request.c
+    clients/conn_reroute.c
     clients/framing.c
     clients/listings.c
     clients/memory.c

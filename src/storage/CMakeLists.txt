@@ -2,6 +2,7 @@ chronik_layer(storage
   SOURCES
     append.c
     ballast.c
+    case_twins.c
     close.c
     epochs.c
     find.c
@@ -102,6 +103,7 @@ chronik_layer(storage
     truncate/restart_records.c
     truncate/retention.c
     truncate/wait_table.c
+    truncate/log_hidden.c
     truncate/log_ops.c
     truncate/log_op_job.c
   USES chronik_wire chronik_io chronik_base)

@@ -164,7 +164,7 @@ static bool append_rolls_early(const struct log *log, const struct segment *last
 /* Each segment costs several files and syncs, and all logs of the store wait for those when the
  * tails or the journal are full. So the rolls that segment.ms and segment.index.bytes demand of
  * small, young segments share one allowance. Without it, the segment takes further batches. */
-static bool append_may_roll(struct log *log, const struct segment *last, int64_t now_ms)
+bool append_may_roll(struct log *log, const struct segment *last, int64_t now_ms)
 {
     enum { SMALL_BYTES = 1 << 20, YOUNG_MS = 60000, BURST_ROLLS = 1000, ROLLS_PER_S = 10 };
     const uint64_t roll_ns = NS_PER_S / ROLLS_PER_S;
@@ -180,16 +180,24 @@ static bool append_may_roll(struct log *log, const struct segment *last, int64_t
     return true;
 }
 
+void log_close_last_segment(struct log *log)
+{
+    direct_fall_back(log);
+    segment_close(log_last_segment(log));
+    log_touch(log);
+}
+
 static void add_batch(struct log *log, const struct log_append *append, struct run *run,
                       const struct batch *b, int64_t now_ms)
 {
     int64_t last = batch_last_offset(b);
     struct segment *segment = log_last_segment(log);
-    /* The last segment is closed only if recovery found later ones missing. */
     bool roll = segment == NULL || segment->closed || append_rolls_early(log, segment) ||
                 (segment_must_roll(segment, &log->config, b, last, now_ms) &&
                  (segment_is_full(segment, &log->config, b, last) ||
-                  append_may_roll(log, segment, now_ms)));
+                  append_may_roll(log, segment, now_ms))) ||
+                (log->hidden.end >= log->end && log_hidden_ends_segment(log, segment, now_ms) &&
+                 append_may_roll(log, segment, now_ms));
 
     if (roll || run->bytes.len + b->raw.len > journal_payload_max(log->store->journal)) {
         append_flush(log, append, run);

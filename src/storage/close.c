@@ -58,7 +58,9 @@ static void close_run(struct job *job)
 
     error = error == 0 ? file_rename(step->journal_dir, step->gone_dir) : error;
     error = error == 0 ? dir_sync(step->store->path) : error;
-    step->error = error == 0 ? dir_remove_all(step->gone_dir) : error;
+    error = error == 0 ? dir_remove_all(step->gone_dir) : error;
+    /* FUSE and NFS keep the open chunks under hidden names. The next start removes the rest. */
+    step->error = error == -ENOTEMPTY ? 0 : error;
 }
 
 static void close_done(struct job *job)

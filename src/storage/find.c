@@ -14,6 +14,11 @@
 
 enum { STEP = 64 * 1024, INFLATED_MAX = 1 << 30 };
 
+static int64_t find_first_offset(const struct log *log)
+{
+    return max_i64(log->start, log_hidden_end(log));
+}
+
 static const int64_t NO_BATCH = INT64_MIN;
 
 struct find_op {
@@ -195,7 +200,7 @@ static bool find_check_result(struct find_op *op)
         find_damaged(op);
     } else if (op->search_error != 0) {
         find_finish(op, -EIO);
-    } else if (op->start != op->log->start) { /* the log start moved during the job */
+    } else if (op->start != find_first_offset(op->log)) { /* the log start moved during the job */
         find_release_segment(op);
         find_begin(op);
     } else if (op->is_found) {
@@ -499,7 +504,7 @@ static void measure_from(struct find_op *op, uint32_t i)
     }
     op->measuring = false;
     op->wanted = max_i64(op->wanted, largest_in_tail(op));
-    op->from = log->start;
+    op->from = find_first_offset(log);
     if (op->wanted < 0) {
         find_finish(op, 0);
     } else {
@@ -541,7 +546,7 @@ static void find_begin(struct find_op *op)
         return;
     }
     op->largest_left = NO_BATCH;
-    op->from = op->start = op->log->start;
+    op->from = op->start = find_first_offset(op->log);
     op->below = op->find->below;
     op->wanted = op->find->timestamp;
     if (op->wanted == INT64_MAX) {

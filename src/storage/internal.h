@@ -35,6 +35,7 @@
 #include <chronik/storage/log_remote.h>
 #include <chronik/storage/producers.h>
 
+#include "storage/case_twins.h"
 #include "storage/checkpoint/checkpoints.h"
 #include "storage/close.h"
 #include "storage/compaction/cleaner.h"
@@ -126,11 +127,19 @@ struct log {
         damage_persists; /* records may be missing; other damage makes the log suspect at a start */
     bool suspect;        /* see log_is_suspect() */
     char *damage;        /* NULL: none */
+    struct {
+        int64_t from, to;       /* see log_has_kept_range() */
+        uint32_t n_truncations; /* of the log, when that copy began */
+    } kept_range;
     struct tail tail;
 
     /* The members above are all that a checkpoint reads of a quiet log: it prefetches them. */
     struct log_config config;
-    int64_t first;             /* the log start offset; `start` is the local start */
+    int64_t first; /* the log start offset; `start` is the local start */
+    struct {
+        int64_t end;
+        int32_t epoch;
+    } hidden;                  /* see log_hide() */
     uint64_t closed_bytes;     /* of all segments but the last; exact once the store is open */
     int64_t recovered_end;     /* its end when the store was opened */
     struct log_remote *remote; /* NULL: the log has no remote tier */
@@ -209,6 +218,7 @@ struct store {
     uint64_t seed; /* of hashes */
 
     struct map logs;
+    struct case_twins twins;
     struct list used_logs; /* those that have had segments or damage: the others need no upkeep */
     uint64_t n_segments;   /* of all logs */
     uint64_t rolls_due_ns; /* when the allowance for premature rolls is whole again (append.c) */
@@ -438,6 +448,12 @@ void log_note_use(struct log *log);
 
 /* Appends a new segment, and closes the previous one. */
 struct segment *log_add_segment(struct log *log, int64_t base);
+
+/* Returns false if a roll that is not due to the segment's size has to wait. */
+bool append_may_roll(struct log *log, const struct segment *last, int64_t now_ms);
+
+/* The next append begins a new segment. A restart opens the segment again. */
+void log_close_last_segment(struct log *log);
 
 /* Removes segments [from, from + n) from the log, the index cache and the open files. */
 void log_take_segments(struct log *log, uint32_t from, uint32_t n);

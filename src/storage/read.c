@@ -125,6 +125,17 @@ static void tail_range_select(const struct tail *tail, const struct log_read *re
     }
 }
 
+struct log_extent log_measure(const struct log *log, int64_t offset, int64_t below,
+                              uint64_t max_bytes)
+{
+    const struct log_read read = { .offset = offset, .max_bytes = max_bytes };
+    struct tail_range range = { .next = offset };
+    if (offset < below && offset >= log_memory_start(log)) {
+        tail_range_select(&log->tail, &read, below, &range);
+    }
+    return (struct log_extent){ range.next, range.bytes };
+}
+
 static struct bytes piece_of(const struct tail *tail, const struct tail_range *range,
                              uint64_t number)
 {

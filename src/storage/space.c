@@ -29,6 +29,7 @@ struct space_check {
     const char *path;
     uint64_t kept, ballast, ballast_wanted; /* bytes */
     uint64_t n_settled;
+    struct space_basis basis;
     struct disk_space space;
     int error;
 };
@@ -116,6 +117,16 @@ static uint64_t space_left(const struct store *store)
                : 0;
 }
 
+bool room_is_used_up(const struct store *store)
+{
+    return space_left(store) == 0 && !space_awaits_claims(store);
+}
+
+bool store_is_full(const struct store *store)
+{
+    return (store->space.full && !space_awaits_claims(store)) || !list_empty(&store->writer.stuck);
+}
+
 static bool space_is_below(const struct store *store, uint64_t margin_max)
 {
     uint64_t margin = min_u64(margin_max, store->space.total / 10);
@@ -151,6 +162,7 @@ static void space_measured(struct job *job)
     struct store *store = check->store;
     store->space.check = NULL;
     store->space.ballast = check->ballast;
+    store->space.measured = check->basis;
     store_job_end(store);
     if (check->error == 0) {
         room_set_measured(store, &check->space);
@@ -186,6 +198,8 @@ static void start_measuring(struct store *store)
         check->path = store->path;
         check->kept = room_kept(store);
         check->n_settled = space_settle_claims(&store->space, store->checkpoints.saved_lsn);
+        check->basis =
+            (struct space_basis){ store->space.n_returns, journal_growth(store->journal) };
         check->ballast = store->space.ballast;
         check->ballast_wanted = room_ballast(store);
         store->space.check = check;
@@ -204,6 +218,24 @@ void room_appended(struct store *store)
     }
 }
 
+bool room_is_outdated(const struct store *store)
+{
+    const struct space *space = &store->space;
+    return store->state == STORE_OPEN &&
+           (space->n_returns > space->measured.n_returns ||
+            journal_growth(store->journal) > space->measured.journal_growth);
+}
+
+uint64_t room_left(struct store *store)
+{
+    room_appended(store);
+    if (room_is_outdated(store)) {
+        start_measuring(store);
+    }
+    uint64_t full_at = max_u64(store->space.full_at, store->stats.append_bytes);
+    return min_u64(space_left(store), full_at - store->stats.append_bytes);
+}
+
 bool room_take(struct store *store, uint64_t bytes)
 {
     if (space_left(store) <= bytes) {
@@ -218,6 +250,7 @@ bool room_take(struct store *store, uint64_t bytes)
 
 void room_return(struct store *store, uint64_t bytes)
 {
+    store->space.n_returns++;
     store->space.taken -= bytes;
     store->space.available -= min_u64(bytes, store->space.available);
     start_measuring(store);
@@ -316,5 +349,6 @@ void room_init(struct store *store)
 
 void room_start(struct store *store)
 {
+    store->space.measured.journal_growth = journal_growth(store->journal);
     store->space.full = space_left(store) == 0;
 }

@@ -16,6 +16,11 @@ struct inode_claims {
     uint64_t n, lsn;
 };
 
+/* These values rise when the store frees space, which only a later measurement shows. */
+struct space_basis {
+    uint64_t n_returns, journal_growth;
+};
+
 struct space {
     uint64_t inodes, free_inodes;
     struct inode_claims claimed;
@@ -28,6 +33,8 @@ struct space {
     uint64_t checked_ns, total, available; /* bytes */
     uint64_t ballast;                      /* its size (ballast.h) */
     uint64_t taken;                        /* see room_take() */
+    uint64_t n_returns;                    /* calls of room_return() */
+    struct space_basis measured;           /* at the beginning of the last finished measurement */
     uint64_t full_at; /* the value of stats.append_bytes at which the reserve is reached */
     struct timer timer;
     uint64_t slabs_seen; /* slabs.opened when writer_free_memory() was last considered */
@@ -56,6 +63,13 @@ void room_appended(struct store *store);
 bool room_take(struct store *store, uint64_t bytes);
 void room_return(struct store *store, uint64_t bytes);
 
+/* Returns the bytes that may be appended before the reserve is reached. The appends since the last
+ * measurement count, and the next measurement starts if it is due. */
+uint64_t room_left(struct store *store);
+
+/* Returns true if the store has freed space that room_left() does not count yet. */
+bool room_is_outdated(const struct store *store);
+
 /* Returns the free bytes that are spoken for, including the reserve. */
 uint64_t room_kept(const struct store *store);
 
@@ -65,5 +79,8 @@ int room_for(const struct store *store, uint64_t len);
 /* Returns true if an urgent append fits. It may slightly exceed the tail budget and use the
  * journal's reserve; else consumer groups could not stabilise while producers take all room. */
 bool room_for_urgent(const struct store *store, uint64_t len);
+
+/* Returns true if the last measurement has left no room above the reserve. */
+bool room_is_used_up(const struct store *store);
 
 #endif

@@ -225,6 +225,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     store->recovery.broker_epoch = -1;
     loop_random(loop, &store->seed, sizeof store->seed);
     map_init(&store->logs);
+    map_init(&store->twins.by_name);
     list_init(&store->used_logs);
     list_init(&store->cache.segments);
     list_init(&store->loads);
@@ -306,9 +307,11 @@ void store_free(struct store *store)
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);
         map_remove(&store->logs, node);
+        case_twins_remove(log);
         log_unref(log);
     }
     map_release(&store->logs);
+    map_release(&store->twins.by_name);
     journal_free(store->journal);
     files_release(&store->files);
     slabs_release(&store->slabs);
@@ -328,12 +331,13 @@ struct log *store_create(struct store *store, const struct uuid *topic_id, struc
                          int32_t partition, const struct log_config *config)
 {
     check(topic_name_ok(topic) && partition >= 0);
-    if (store->state != STORE_OPEN) {
+    if (store->state != STORE_OPEN || store_find_twin(store, topic, partition) != NULL) {
         return NULL;
     }
     check(store_find(store, topic_id, partition) == NULL);
     struct log *log = log_new(store, topic_id, topic, partition, config);
     map_insert(&store->logs, &log->node, log_hash(store, topic_id, partition));
+    case_twins_add(log);
     log_journal_payload(log, JOURNAL_CREATE, 0, bytes_of(log->topic, strlen(log->topic)));
     return log;
 }

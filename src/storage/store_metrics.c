@@ -215,7 +215,7 @@ static double store_stray_bytes(const void *store)
 static double store_metrics_kept_bytes(const void *arg)
 {
     const struct store *store = arg;
-    return (double)store->strays.known.grace_bytes;
+    return (double)(store->strays.known.grace_bytes + store->strays.grace.hidden.all);
 }
 
 static double store_metrics_scrub_round(const void *store)

@@ -63,6 +63,8 @@ def build_missing(build, program, *tools):
     if not (build / "CMakeCache.txt").exists():
         sys.exit(f"{build} is no build folder: run scripts/run --check first, or pass --build")
     print(f"building {', '.join(missing)} in {build}", file=sys.stderr)
+    if not (build / "tests/CTestTestfile.cmake").exists():  # scripts/run configures no tests
+        subprocess.run(["cmake", "-DBUILD_TESTING=ON", build], stdout=sys.stderr, check=True)
     if subprocess.call(["cmake", "--build", build, "--target", *missing], stdout=sys.stderr) != 0:
         sys.exit("the build failed")
 

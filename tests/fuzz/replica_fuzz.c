@@ -72,6 +72,11 @@ bool meta_is_controller(const struct meta *meta)
     return false;
 }
 
+void meta_cancel(struct meta *meta, struct meta_request *request)
+{
+    (void)meta, (void)request;
+}
+
 struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *request,
                               uint64_t deadline_ns, meta_done *done, void *arg)
 {

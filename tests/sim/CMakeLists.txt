@@ -7,6 +7,7 @@ add_library(sim_world OBJECT
   checkers/watch_base.c
   checkers/watch_end.c
   checkers/watch_groups.c
+  checkers/watch_hidden.c
   checkers/watch_image.c
   checkers/watch_leaders.c
   checkers/watch_logs.c
@@ -102,15 +103,33 @@ add_executable(sim main.c)
 target_link_libraries(sim PRIVATE sim_life sim_world)
 add_executable(scripted
   scripted/deposits.c
+  scripted/gaps.c
+  scripted/hidden.c
   scripted/main.c
   scripted/mirrors.c
   scripted/registry.c
   scripted/replicas.c
+  scripted/reroutes.c
   scripted/sick_nodes.c
   scripted/starts.c
   scripted/steps.c
   scripted/tiering.c)
 target_link_libraries(scripted PRIVATE sim_life sim_world)
+add_executable(two_faults
+  scripted/steps.c
+  two_faults/main.c
+  two_faults/probes.c
+  two_faults/trial.c)
+target_link_libraries(two_faults PRIVATE sim_life sim_world)
+add_executable(undo
+  scripted/steps.c
+  undo/draw.c
+  undo/erasure.c
+  undo/main.c
+  undo/mishaps.c
+  undo/requests.c
+  undo/writes.c)
+target_link_libraries(undo PRIVATE sim_life sim_world)
 add_executable(formation formation.c)
 target_link_libraries(formation PRIVATE sim_world)
 add_executable(power power.c)
@@ -124,7 +143,8 @@ target_link_libraries(work PRIVATE sim_world)
 # fixed set must hold; sanitizers make them ten times slower. More: tests/sim/run --minutes M. Some
 # of the planted bugs (docs/develop/simulator.md) need more than 800 lives to be noticed.
 set(outside "uv_|io_uring|fsync|fdatasync|syncfs|recv|sendmsg|epoll|getrandom|SSL_|RAND_")
-chronik_run(sim/linked sh -c "! nm -D $<TARGET_FILE:sim> | grep -E ' U (${outside})'")
+chronik_run(sim/linked sh -c "symbols=$(nm -D $<TARGET_FILE:sim>) && \
+echo \"$symbols\" | grep -q ' U ' && ! echo \"$symbols\" | grep -E ' U (${outside})'")
 chronik_run(sim/exemptions ${CMAKE_CURRENT_SOURCE_DIR}/exemptions_test)
 set(replayed 20)
 set(lives 900)
@@ -132,6 +152,7 @@ set(ruled 20)
 set(queued 40)
 set(tiered 150)
 set(cuts 8)
+set(draws --complete 1 100)
 if(CHRONIK_SANITIZE)
   set(replayed 4)
   set(lives 15)
@@ -139,6 +160,7 @@ if(CHRONIK_SANITIZE)
   set(queued 2)
   set(tiered 4)
   set(cuts 1)
+  set(draws 1 6)
 endif()
 chronik_run(sim/power power --seeds ${cuts})
 chronik_run(sim/many_logs many_logs)
@@ -154,6 +176,10 @@ chronik_run(sim/registry sim --with registry --seed 5000000 --seeds ${queued})
 set_tests_properties(sim/registry PROPERTIES LABELS "release;sanitized")
 chronik_run(sim/mirror sim --with mirror --seed 6000000 --seeds ${tiered})
 chronik_run(sim/scripted scripted)
+chronik_run(sim/two_faults two_faults --lazy --sample 19 limited-disk+kill/other+other
+            full-disk+slow-processor/other+other)
+set_tests_properties(sim/two_faults PROPERTIES LABELS release)
+chronik_run(sim/undo undo ${draws})
 chronik_run(sim/combined sim --only combined --seed 8000000 --seeds 3000 --overlaps)
 # They leave the processors to tests that wait for something. With a still lower priority they would
 # hardly advance beside other load.
@@ -161,7 +187,7 @@ chronik_run(sim/lives nice -n 3 $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} 
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions sim/combined
   PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue sim/tiered
-  sim/mirror sim/racks sim/scripted sim/formation PROPERTIES LABELS "release;sanitized")
+  sim/mirror sim/racks sim/scripted sim/undo sim/formation PROPERTIES LABELS "release;sanitized")
 add_test(NAME sim/mutant_places COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants --places)
 set_tests_properties(sim/mutant_places PROPERTIES LABELS release)
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first

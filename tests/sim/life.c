@@ -303,12 +303,13 @@ static void begin_to_work(struct life *life)
                                     life->plan.n_churn > 0 ? (unsigned)life->plan.replication : 0,
                                     life->plan.drain_ns);
     }
-    if (life->plan.old_level < LEVEL_MAX) {
+    if (life->plan.upgrade_ns > 0) {
         life->upgrader =
             upgrader_new(&life->client, life->nodes, life->plan.n_nodes, life->plan.upgrade_ns);
     }
     if (life->plan.delete_ns > 0) {
-        life->deleter = deleter_new(&life->client, &life->history, life->plan.delete_ns);
+        life->deleter =
+            deleter_new(&life->client, &life->history, life->nodes, life->plan.delete_ns);
     }
     if (life->plan.tiering.change_ns > 0) {
         tiering_operator_start(life);

@@ -67,7 +67,21 @@ enum lasting {
     LASTING_SLOW_DISK,
     LASTING_SLOW_PROCESSOR,
     LASTING_SLOW_LINK,
+    LASTING_NO_DESCRIPTORS, /* from here on, only in pairs of faults */
+    LASTING_LIMITED_DISK,
+    LASTING_LIMITED_LINK,
+    LASTING_KILLED,
+    LASTING_ROLLING_RESTART, /* of all nodes that have no other fault */
     LASTING_COUNT,
+};
+
+/* The faults of faults/sickness.h that are in effect. */
+struct sicknesses {
+    enum lasting of[NODES_MAX];
+    enum firewall firewall[NODES_MAX];
+    unsigned restarted; /* the index of the node that a rolling restart stopped last */
+    bool is_restarting; /* that node does not serve again yet */
+    uint64_t restart_due_ns;
 };
 
 /* What a seed draws. */
@@ -138,11 +152,13 @@ struct life_plan {
     uint64_t replace_disk_ns; /* between moments when the bad drive is replaced; 0: never */
     uint64_t unmount_ns;      /* between moments when a disk is not mounted; 0: never */
     int16_t old_level;   /* that the nodes know at first; LEVEL_MAX: this release from the start */
-    uint64_t upgrade_ns; /* between steps of its upgrade */
+    uint64_t upgrade_ns; /* between steps of its upgrade; 0: there is none */
+    bool lacks_hiding;   /* the nodes know only the level before LEVEL_OF_HIDING at first */
     uint64_t rules_ns;   /* between changes of access rules; 0: there is no authorizer */
     bool has_racks, has_queue, has_registry;
     enum lasting lasting;
-    bool repairs; /* an only copy is damaged at the end */
+    enum lasting second_lasting; /* of another node, while the first node is sick */
+    bool repairs;                /* an only copy is damaged at the end */
     struct drives_plan drives;
     struct tiering_plan tiering;
     uint64_t raft_entries; /* between snapshots of the metadata; 0: as ever */
@@ -155,6 +171,8 @@ struct scenario {
     int16_t replication;                      /* 0: on all nodes */
     const char *topic_configs;                /* may be NULL */
     bool has_bucket, has_large_tail, has_short_lag;
+    const char *settings[2];                /* NAME=VALUE for all nodes; each may be NULL */
+    void (*adjust)(struct life_plan *plan); /* may be NULL */
     void (*run)(struct life *life); /* once the topic t0 exists; the usual final checks follow */
 };
 
@@ -193,12 +211,13 @@ struct life {
     struct overlaps overlaps;
     struct node *victim; /* of the lasting fault, */
     uint64_t struck_ns;  /* and since when */
-    bool rests;          /* days go by as soon as producers are ready */
-    bool forgets;        /* all metadata is lost, or will be soon */
-    bool unmounts;       /* the disk of a node is not mounted */
-    uint64_t lost_vote;  /* Raft id of the last replica that was lost; 0: none was */
-    bool restores;       /* a node gets, or has got, an older copy of its directory */
-    bool healed;         /* nothing goes wrong any more */
+    struct sicknesses sicknesses;
+    bool rests;         /* days go by as soon as producers are ready */
+    bool forgets;       /* all metadata is lost, or will be soon */
+    bool unmounts;      /* the disk of a node is not mounted */
+    uint64_t lost_vote; /* Raft id of the last replica that was lost; 0: none was */
+    bool restores;      /* a node gets, or has got, an older copy of its directory */
+    bool healed;        /* nothing goes wrong any more */
 };
 
 struct life_result {
@@ -249,6 +268,11 @@ bool plan_has_second_copy(const struct life_plan *plan);
 static inline bool plan_harms_bad_drive(const struct life_plan *plan)
 {
     return plan->rot_ns + plan->loss_ns + plan->replace_disk_ns > 0;
+}
+
+static inline bool plan_has_slow_disk(const struct life_plan *plan)
+{
+    return plan->lasting == LASTING_SLOW_DISK || plan->second_lasting == LASTING_SLOW_DISK;
 }
 
 /* The plan of a scripted life, and the settings that follow plan_apply() (scripted/plan.c). */

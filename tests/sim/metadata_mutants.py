@@ -79,10 +79,16 @@ MUTANTS = {
         "meta-reassign_test", "a_move_waits_until_enough_remaining_replicas_are_in_sync",
     ),
     "a-leader-goes-before-it-knows-its-successor (groups)": (
-        "src/meta/controller/elections/elector_moves.c",
-        "    if (!waits || successor == NO_LEADER) {",
-        "    if (!waits || successor == NO_LEADER || ids->n > 0) {",
+        "src/meta/controller/elections/elector_isr.c",
+        "[ISR_EXIT_MOVED] = { PROOF_AWAITED,",
+        "[ISR_EXIT_MOVED] = { PROOF_REPORTED,",
         "meta-reassign_test", "a_leader_goes_when_it_knows_its_successor",
+    ),
+    "a-leader-drops-its-predecessor (12)": (
+        "src/meta/controller/elections/elector.c",
+        "is_informed ? ISR_EXIT_LAGGING : ISR_EXIT_SILENT",
+        "is_informed ? ISR_EXIT_SILENT : ISR_EXIT_LAGGING",
+        "meta-isr_exit_test", "every_reason_meets_every_state",
     ),
     "new-replicas-count-for-min-isr (5)": (
         "include/chronik/meta/config.h",
@@ -308,8 +314,8 @@ MUTANTS = {
     ),
     "impaired-leaves-a-minimal-isr (5)": (
         "src/meta/impairment.c",
-        "n_unimpaired >= max_u64(need, ",
-        "n_unimpaired >= max_u64(need - 1, ",
+        "n_able >= max_u64(need, ",
+        "n_able >= max_u64(need - 1, ",
         "meta-impairment_test", "no_isr_falls_below_its_minimum",
     ),
     "impaired-slowness-leaves-one-replica (5)": (

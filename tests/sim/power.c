@@ -333,8 +333,8 @@ static void judge_kept(void)
     check(stray_list_scan(life.store, &list) == 0);
     for (const struct stray_dir *dir = list.items; dir < list.items + list.n; dir++) {
         struct stray_read read = { 0 };
-        while (stray_read_batches(dir->path, dir->start, dir->end, &read) == 0 &&
-               read.batches.len > 0) {
+        const struct stray_bounds bounds = stray_bounds_of(dir);
+        while (stray_read_batches(dir->path, &bounds, &read) == 0 && read.batches.len > 0) {
             struct batch b;
             for (struct bytes rest = buf_bytes(&read.batches); batches_next(&rest, &b);) {
                 for (unsigned i = 0; i < life.n_kept; i++) {

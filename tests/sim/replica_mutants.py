@@ -73,10 +73,16 @@ MUTANTS = {
         "replica-isr_test", "what_an_earlier_life_had_does_not_count",
     ),
     "other-lives-join-the-in-sync-set (4)": (
-        "src/replica/isr.c",
-        "           broker->epoch == f->broker_epoch &&",
-        "           broker->epoch >= 0 &&",
+        "src/replica/follower.c",
+        "(broker->epoch == f->broker_epoch || f->broker_epoch == -1) &&",
+        "broker->epoch >= 0 &&",
         "replica-isr_test", "what_an_earlier_life_had_does_not_count",
+    ),
+    "a-slow-node-falls-behind-without-limit (32)": (
+        "src/replica/trailing.c",
+        "trailing_first_lacking(p, f, end), end, room).end;",
+        "trailing_first_lacking(p, f, end), end, room | UINT64_MAX).end;",
+        "replica-trailing_test", "a_backlog_is_limited_to_what_the_node_writes_in_a_second",
     ),
     "a-deposed-leader-acknowledges (8)": (
         "src/replica/partition.c",
@@ -264,7 +270,7 @@ MUTANTS = {
         "replica-log_dirs_test", "an_eligible_replica_gets_its_log_when_the_directory_returns",
     ),
     "any-follower-joins-after-an-unclean-election (14)": (
-        "src/replica/isr.c",
+        "src/replica/follower.c",
         "f->durable_end >= p->high_watermark && f->durable_end >= p->epoch_start",
         "(p->recovering || f->durable_end >= max_i64(p->high_watermark, p->epoch_start))",
         "replica-isr_test", "a_follower_must_catch_up_after_an_unclean_election_too",

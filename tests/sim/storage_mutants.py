@@ -9,8 +9,8 @@ MUTANTS = {
     ),
     "compacts-what-is-not-committed (13)": (
         "src/storage/compaction/cleaner.c",
-        "log->segments[i + 1]->base <= decided",
-        "log->segments[i + 1]->base <= log->end",
+        "log_segment_end(log, i) <= decided",
+        "log_segment_end(log, i) <= log->end",
         "storage-clean_test", "only_what_is_committed_and_old_enough_is_compacted",
     ),
     "duplicates-are-appended (11)": (
@@ -87,8 +87,8 @@ MUTANTS = {
     ),
     "readers-see-what-is-not-decided (transactions)": (
         "src/storage/transactions/log_txns.c",
-        "    end = min_i64(end, min_i64(txns_first_open(&t->txns), t->first_unknown));",
-        "    end = min_i64(end, t->first_unknown);",
+        "    end = min_i64(end, txns_first_open(&t->txns));",
+        "    end = min_i64(end, INT64_MAX);",
         "storage-txns_test", "all_is_decided_up_to_the_first_open_transaction",
     ),
     "a-marker-counts-before-it-is-committed (transactions)": (

@@ -406,7 +406,7 @@ static void apply_speeds(const struct life_plan *plan, struct drive_faults *faul
     faults->read_ns = between(30, 150) * 1000;
     faults->slow = maybe(30) ? between(20, 300) : 0;
     faults->hang = maybe(10) && plan->lasting == LASTING_NONE ? between(500, 3000) : 0;
-    if (plan->lasting == LASTING_SLOW_DISK) {
+    if (plan_has_slow_disk(plan)) {
         faults->slow = 0; /* a hundred times its writes would outlast the life */
     }
     faults->no_direct = maybe(20);
@@ -468,7 +468,8 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node->raft_entries = plan->raft_entries;
         node->direct_bytes = plan->direct_bytes;
         node->journal_depth = 2 * (unsigned)between(0, 4);
-        node->level = plan->old_level;
+        node->level =
+            (int16_t)min_i64(plan->old_level, plan->lacks_hiding ? LEVEL_OF_HIDING - 1 : LEVEL_MAX);
         if (plan->drives.several) {
             plan_apply_drives(plan, node);
         }

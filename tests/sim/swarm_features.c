@@ -80,6 +80,11 @@ void plan_draw(struct life_plan *plan, unsigned features)
     check(!(features & WITH_MIRROR));
     while (!plan_try(plan, features)) {
     }
+    plan->lacks_hiding = plan->old_level == LEVEL_MAX && chance(plan->delete_ns > 0 ? 30 : 5);
+    if (plan->lacks_hiding && plan_keeps_state(plan) && plan->lasting == LASTING_NONE &&
+        plan->bad_drive < 0 && plan->scatter_ns == 0 && chance(50)) {
+        plan->upgrade_ns = between(100, 1000) * NS_PER_MS;
+    }
     plan_draw_network(plan);
     plan->has_little_memory = chance(15);
     plan->has_racks = (features & WITH_RACKS) != 0;

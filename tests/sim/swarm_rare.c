@@ -132,17 +132,23 @@ static bool has_spare_replica(const struct life_plan *plan)
     return plan->replication >= 3 && plan->min_isr < (unsigned)plan->replication;
 }
 
-/* The lasting fault is the only one that takes a node away, and no client is held back. */
+/* Only the lasting faults take a node away, and no client is held back. */
 static void draw_lasting(struct life_plan *plan)
 {
     spare_nodes(plan);
-    plan->lasting = has_spare_replica(plan) ? (enum lasting)between(LASTING_FULL, LASTING_COUNT - 1)
+    plan->lasting = has_spare_replica(plan) ? (enum lasting)between(LASTING_FULL, LASTING_SLOW_LINK)
                                             : LASTING_FULL;
+    if (plan->lasting >= LASTING_CUT_OFF && chance(50)) {
+        plan->lasting = (enum lasting)between(LASTING_CUT_OFF, LASTING_LIMITED_LINK);
+        plan->second_lasting =
+            (enum lasting)(chance(40) ? between(LASTING_KILLED, LASTING_COUNT - 1)
+                                      : between(LASTING_CUT_OFF, LASTING_LIMITED_LINK));
+    }
     plan->chaos_ns = between(500, 2000) * NS_PER_MS;
     plan->clog_ns = plan->tune_ns = plan->rest_ns = plan->jump_ns = 0;
     plan->tunes_replicas = plan->uneven = false;
     plan->producers[0].acks = -1;
-    if (plan->lasting == LASTING_SLOW_DISK) {
+    if (plan_has_slow_disk(plan)) {
         plan->tail_bytes = LIFE_LARGE_TAIL_BYTES;
     }
 }
@@ -210,6 +216,7 @@ int plan_is_of_kind(const struct life_plan *plan, const char *name)
         { "unclean-adoption", plan->lossy && plan->forget_ns > 0 },
         { "one-full-disk", plan->drives.fills_up && plan->drives.fill_ns > 0 },
         { "lasting", plan->lasting != LASTING_NONE },
+        { "two-faults", plan->second_lasting != LASTING_NONE },
         { "bad-network", plan->slow_ns + plan->firewall_ns + plan->late_ns > 0 },
         { "little-memory", plan->has_little_memory },
         { "repair", plan->repairs },

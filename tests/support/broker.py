@@ -3,15 +3,15 @@
 Every process is started by us, in a session of its own, and ended by its own id.
 """
 
+import itertools
 import json
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
 import time
-import urllib.error
-import urllib.request
 
 import kafka_jars
 
@@ -74,17 +74,45 @@ def callgrind(out: str, *options: str) -> list[str]:
             "valgrind", "--tool=callgrind", "--callgrind-out-file=" + out, *options]
 
 
-def wait_until(condition, seconds, what, pause=0.01):
+def backoff(waited):
+    """The pause between two attempts: a fifth of the time so far, from 10 to 150 ms."""
+    return min(max(waited / 5, 0.01), 0.15)
+
+
+def wait_until(condition, seconds, what, pause=None):
     """Waits for `condition()` to be true and returns what it gave. `seconds`: enough for a machine
-    that has nothing else to do."""
-    end = time.monotonic() + BUSY * seconds
+    that has nothing else to do. The pauses grow, unless `pause` fixes them: a condition needs that
+    if its own calls bring the event about, or if it holds only briefly."""
+    began = time.monotonic()
     while True:
         found = condition()
         if found:
             return found
-        if time.monotonic() > end:
+        waited = time.monotonic() - began
+        if waited > BUSY * seconds:
             raise Failed("%s: not within %d s" % (what, BUSY * seconds))
-        time.sleep(pause)
+        time.sleep(backoff(waited) if pause is None else pause)
+
+
+def read_page(stream):
+    """Returns the status and the text of an HTTP response. Importing urllib would add a third to
+    the start of every test."""
+    def read(n):
+        data = stream.read(n)
+        if len(data) < n:
+            raise Failed("an HTTP response ends after %d of %d bytes" % (len(data), n))
+        return data
+
+    head = b"".join(itertools.takewhile(bytes.strip, stream))
+    if not head:
+        return 0, ""
+    if length := re.search(rb"\nContent-Length: (\d+)", head):
+        parts = [read(int(length[1]))]
+    else:  # chunks
+        parts = []
+        while size := int(stream.readline() or read(1), 16):
+            parts.append(read(size + 2)[:-2])
+    return int(head.split()[1]), b"".join(parts).decode()
 
 
 class Dump:
@@ -289,12 +317,14 @@ class Chronikd(Broker):
 
     def get(self, path):
         """Status and text of a page of the HTTP listener; status 0: no answer."""
-        url = "http://%s:%d%s" % (self.host, self.admin_port, path)
+        request = "GET %s HTTP/1.1\r\nHost: %s:%d\r\nConnection: close\r\n\r\n" % (
+            path, self.host, self.admin_port)
+        address = self.host.strip("[]"), self.admin_port
         try:
-            with urllib.request.urlopen(url, timeout=10) as answer:
-                return answer.status, answer.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
+            with socket.create_connection(address, 10) as connection:
+                connection.sendall(request.encode())
+                with connection.makefile("rb") as stream:
+                    return read_page(stream)
         except OSError:
             return 0, ""
 

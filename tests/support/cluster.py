@@ -7,6 +7,10 @@ import time
 import wire
 from broker import Chronikd, Failed, Kafka, free_ports, wait_until
 
+# For tests that are not about timing: a stall of a busy machine neither fences a node, nor has it
+# set aside as slow.
+BUSY_MACHINE = {"broker.session.timeout.ms": 3000, "chronik.slow.node.ms": 0}
+
 
 class Cluster:
     """Nodes that know each other; none is started yet. Without a network they share the loopback

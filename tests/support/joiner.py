@@ -13,12 +13,13 @@ class Joiner(Chronikd):
         self.name = name
         self.node_id = node_id
         self.members = members
-        self.node_port = free_ports(1)[0]
+        self.node_port = free_ports(1)[0]  # None: the node chooses its port for nodes
 
     def command(self):
-        command = [self.binary, "--data-dir", self.directory, "--override",
-                   "listeners=PLAINTEXT://%s,CONTROLLER://%s:%d" % (self.bootstrap, self.host,
-                                                                    self.node_port),
+        listeners = "listeners=PLAINTEXT://" + self.bootstrap
+        if self.node_port is not None:
+            listeners += ",CONTROLLER://%s:%d" % (self.host, self.node_port)
+        command = [self.binary, "--data-dir", self.directory, "--override", listeners,
                    "--override", "chronik.admin.listener=%s:%d" % (self.host, self.admin_port)]
         command += self.flags
         if self.members:

@@ -14,13 +14,11 @@ mirror status has printed the advice, and the same command has later left it out
 
 uncovered() names the entries without a scenario."""
 
-import ast
 import fnmatch
 import functools
 import pathlib
 import re
 import subprocess
-from unittest import mock
 
 from broker import ROOT, Failed, wait_until
 
@@ -96,13 +94,14 @@ def follows(*keys):
             patterns = {".*".join(re.escape(part.strip()) for part in re.split(r"{\w+}", text)): key
                         for key, text in advice().items() if key in keys}
             _advised.update((pattern, []) for pattern in patterns)
+            original, subprocess.Popen.communicate = subprocess.Popen.communicate, _communicate
             try:
-                with mock.patch.object(subprocess.Popen, "communicate", _communicate):
-                    scenario(*arguments, **keywords)
+                scenario(*arguments, **keywords)
                 for pattern, advisers in _advised.items():
                     raise Failed("the advice %s has %s" % (
                         patterns[pattern], "not ended" if advisers else "not been printed"))
             finally:
+                subprocess.Popen.communicate = original
                 _advised.clear()
         return run
     return decorate
@@ -120,6 +119,7 @@ def table():
 
 def marked_scenarios():
     """Yields the ids or keys of each marked scenario that is registered, and that CI runs."""
+    import ast  # slow, and only one test needs it
     selection = pathlib.Path(ROOT, "tests/selection.txt").read_text()
     excluded = [line for group in selection.split("\n\n") if re.match(r"\[(optional|inst)", group)
                 for line in group.splitlines()[1:]]

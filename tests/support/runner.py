@@ -7,10 +7,11 @@
     if __name__ == "__main__":
         runner.main([a_node_starts])
 
-A case passes by returning, is skipped by raising Skipped, and fails by raising anything else."""
+A case passes by returning, is skipped by raising Skipped, and fails by raising anything else.
+
+Every test starts this module, so it imports what few runs need only where that is used."""
 
 import argparse
-import concurrent.futures
 import contextlib
 import fnmatch
 import os
@@ -21,7 +22,6 @@ import subprocess
 import sys
 import tempfile
 import time
-import traceback
 
 from broker import ROOT, Failed, Skipped
 from kafka_jars import Unavailable
@@ -114,6 +114,7 @@ def outcome(name, action, work):
             report_skip(name, reason)
         return SKIPPED
     except (Exception, SystemExit):
+        import traceback
         traceback.print_exc(file=sys.stdout)
         return FAILED
 
@@ -242,6 +243,7 @@ def main(cases, fixture=contextlib.nullcontext, *, run=None, arguments=None, pat
         name, directory = options.inside
         sys.exit(outcome(name, lambda work: call(name, work), directory))
     if jobs and options.jobs > 1:
+        import concurrent.futures
         with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
             codes = set(pool.map(run_case, names))
     else:

@@ -20,7 +20,7 @@ import wire
 from broker import ROOT, Chronikd, Failed, free_ports, wait_until
 from certificates import Authority
 from checks import expect
-from cluster import Cluster
+from cluster import BUSY_MACHINE, Cluster
 
 FAILED, MISUSED, CHECK_FAILED, UNREACHED, DENIED, MISCONFIGURED = 1, 2, 3, 69, 77, 78
 NOT_ENOUGH_REPLICAS, TOPIC_AUTHORIZATION_FAILED, POLICY_VIOLATION = 19, 29, 44
@@ -168,7 +168,8 @@ class Site(Fixture):
         return broker
 
     def cluster(self, overrides):
-        cluster = self.add_cluster(overrides={"offsets.topic.num.partitions": 3, **overrides})
+        cluster = self.add_cluster(overrides={**BUSY_MACHINE, "offsets.topic.num.partitions": 3,
+                                              **overrides})
         cluster.start()
         return cluster
 

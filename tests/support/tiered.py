@@ -77,6 +77,17 @@ class Tiered(Cluster):
                                   "AWS_SECRET_ACCESS_KEY": s3_server.SECRET_KEY})
         return json_rows(done.stdout), done.stderr
 
+    def raise_level(self):
+        """Restarts the nodes of Case.start(level=...), and raises the level to the highest."""
+        for node in self.nodes.values():
+            same(node.stop(), 0, "the exit code of " + node.name)
+            at = node.flags.index("--test-level")
+            del node.flags[at:at + 2]
+        self.start()
+        wait_until(lambda: any(row["state"] == "ready" for row in self.ctl("upgrade")[0]), 60,
+                   "the next level is ready", 0.1)
+        self.ctl("upgrade", "--yes")
+
     def accept_bucket(self):
         wait_until(lambda: self.metric("chronikd_remote_bucket_on_hold") > 0, 30,
                    "the bucket does not match")
@@ -232,10 +243,13 @@ class Case:
         self.store.crc32c = "ignored"  # too slow in Python
 
     def start(self, ids=(1,), topic=DROPPED, replication=None, url=None, partitions=1, data=None,
-              **settings):
+              level=None, **settings):
+        """With a `level`, the nodes support no higher format level until raise_level()."""
         self.cluster = Tiered(self.options, url or self.store.url, ids,
                               {name.replace("_", "."): to for name, to in settings.items()}, data)
         self.clusters.append(self.cluster)
+        for node in self.cluster.nodes.values():
+            node.flags += ["--test-level", str(level)] if level else []
         self.cluster.start()
         if topic:
             self.cluster.make_topic("t", partitions, replication or len(ids), topic)

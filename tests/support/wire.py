@@ -1,6 +1,7 @@
 """A few requests by hand, for what no client shows: which codec the stored batches have, what each
 node of a cluster says by itself, when exactly the first record is acknowledged again."""
 
+import functools
 import socket
 import struct
 import time
@@ -285,8 +286,24 @@ def make_crc32c_table():
 CRC32C = make_crc32c_table()
 
 
+@functools.cache
+def load_isal_crc():
+    """Returns the function of a library that brokers need too, or None on another machine."""
+    import ctypes
+    try:
+        function = ctypes.CDLL("libisal.so.2").crc32_iscsi
+    except OSError:
+        return None
+    function.argtypes = ctypes.c_char_p, ctypes.c_int, ctypes.c_uint32
+    function.restype = ctypes.c_uint32
+    return function
+
+
 def crc32c(data):
+    """The loop is independent of the broker's library, but too slow for long data."""
     crc = 0xFFFFFFFF
+    if len(data) > 512 and (function := load_isal_crc()):
+        return function(bytes(data), len(data), crc) ^ 0xFFFFFFFF
     for byte in data:
         crc = (crc >> 8) ^ CRC32C[(crc ^ byte) & 0xFF]
     return crc ^ 0xFFFFFFFF

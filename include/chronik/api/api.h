@@ -64,6 +64,7 @@ struct api {
     struct session_cache sessions;
     uint64_t fetch_bytes_max; /* configured size limit of a Fetch response */
     struct connections connections;
+    struct reroute reroute;
     void (*describe_health)(struct request *request); /* set by the broker; finishes the request */
     struct logins logins;
     struct tokens tokens;
@@ -138,8 +139,8 @@ struct api_node {
 };
 bool api_find_node(struct request *request, int32_t id, struct api_node *ret_node);
 
-/* Call when a broker has changed in the metadata. */
-void api_broker_changed(struct api *api, const struct image_broker *broker);
+/* Call when a broker has changed in the metadata. Returns true if it has just stopped serving. */
+bool api_broker_changed(struct api *api, const struct image_broker *broker);
 
 /* Returns true if responses list this broker. A broker that has left stays listed for ten seconds,
  * about as long as Apache Kafka takes to notice. Its partitions get new leaders at once; but a

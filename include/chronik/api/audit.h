@@ -66,9 +66,11 @@ struct audit_wait {
     struct list link;
     struct timer timeout;
     uint64_t end;
+    unsigned left_s;
 };
 
-/* Waits for all queued events, of which there must be at least one. */
+/* Waits for all queued events, of which there must be at least one. A stall of the loop counts as
+ * one second of the timeout, because no write can proceed during the stall. */
 void audit_wait(struct api *api, struct audit_wait *wait, unsigned timeout_s,
                 void (*done)(struct audit_wait *wait, bool is_committed));
 

@@ -8,6 +8,7 @@
 
 #include <chronik/api/login.h>
 #include <chronik/api/request.h>
+#include <chronik/api/reroute.h>
 #include <chronik/api/rewinds.h>
 #include <chronik/io/timer.h>
 #include <chronik/replica/response_memory.h>
@@ -55,14 +56,16 @@ struct api_connection {
     char *client_id;                  /* NULL before the first request */
     const struct api_entry *last_api; /* of the last request */
     uint64_t answered_ns;             /* loop time of the last request's end */
-    bool is_long_poll;      /* requests of `last_api` wait for records or for other clients */
-    int16_t last_error;     /* enum kafka_error */
-    uint64_t errors;        /* responses with an error code */
-    uint64_t last_error_ns; /* loop time */
-    uint64_t throttled_ns;  /* total delay that quotas have imposed */
+    bool is_long_poll;            /* requests of `last_api` wait for records or for other clients */
+    int16_t last_error;           /* enum kafka_error */
+    uint64_t errors;              /* responses with an error code */
+    uint64_t last_error_ns;       /* loop time */
+    struct uuid last_error_topic; /* the topic that has refused a write; zero: none */
+    uint64_t throttled_ns;        /* total delay that quotas have imposed */
     struct traffic_window traffic;
     struct topic_set written, read;
     struct rewinds rewinds;
+    struct reroute_mark reroute;
     uint64_t fetched_ns;         /* the end of its last fetch, or 0 if that had no records */
     bool has_read_all;           /* see send_away.h */
     bool inspects_groups;        /* it has described or listed groups, as tools do */
@@ -137,9 +140,13 @@ static inline struct api_connection *request_connection(const struct request *re
 }
 
 /* The request has appended a batch to the topic; has read the topic, with or without records. */
-void connection_note_write(const struct request *request, const struct uuid *topic_id);
+void connection_note_write(const struct request *request, const struct uuid *topic_id,
+                           enum reroute_producer producer);
 void connection_note_read(const struct request *request, const struct uuid *topic_id,
                           bool has_records);
+
+/* The response to a Produce request will have an error for the topic, whose id may be zero. */
+void connection_note_refusal(const struct request *request, const struct uuid *topic_id);
 
 /* Returns the rates per second over the current and the previous window. */
 struct traffic_rates traffic_rates(struct traffic_window *window, uint64_t now_ns);
@@ -156,7 +163,7 @@ size_t connections_hammering(struct connections *connections, uint64_t now_ns,
 /* Returns true if the client is a program of this project, and so knows the private APIs. */
 static inline bool connection_is_own_tool(const struct api_connection *connection)
 {
-    return text_starts_with(text_of(connection->login.software), "chronik");
+    return connection->login.library->is_own;
 }
 
 #endif

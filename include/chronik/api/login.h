@@ -11,7 +11,7 @@
 #ifndef CHRONIK_API_LOGIN_H
 #define CHRONIK_API_LOGIN_H
 
-#include <chronik/replica/sequence_rule.h>
+#include <chronik/api/library.h>
 #include <chronik/base/blob.h>
 #include <chronik/base/diag.h>
 #include <chronik/meta/image.h>
@@ -53,10 +53,10 @@ struct login {
     char *user;                         /* from SASL or a certificate; NULL: not authenticated */
     struct blob *groups;                /* of the latest OAuth token (meta/acl.h), or NULL */
     enum login_source source;
-    char *token;               /* id of the delegation token; NULL: none was used */
-    char *software;            /* as reported by the client: "librdkafka 2.0.2"; or NULL */
-    enum client_family family; /* by its ApiVersions request */
-    uint64_t ends_ns;          /* session expiry in loop time; 0: never */
+    char *token;                   /* id of the delegation token; NULL: none was used */
+    char *software;                /* as reported by the client: "librdkafka 2.0.2"; or NULL */
+    const struct library *library; /* by its ApiVersions request */
+    uint64_t ends_ns;              /* session expiry in loop time; 0: never */
 };
 
 void login_init(struct login *login, const struct login_rules *rules);

@@ -30,7 +30,7 @@ enum request_outcome {
     REQUEST_SILENT, /* no response (acks=0) */
     REQUEST_CLOSE,  /* close the connection: the protocol has no better answer */
     REQUEST_RESET,  /* end the connection, so that the client retries at another node */
-    REQUEST_LAST,   /* send `reply`, then close the connection */
+    REQUEST_LAST,   /* send `reply`, then close the connection; no later request starts */
 };
 
 /* The authenticated client: "User:NAME" in Apache Kafka. */

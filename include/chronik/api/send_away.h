@@ -27,6 +27,9 @@
 struct api;
 struct fetch;
 
+/* Returns true if this node has stayed without a lease, and may have been replaced. */
+bool send_away_is_on(const struct api *api);
+
 /* Returns true if this node has just lost its lease. It soon has a new lease, or sends its clients
  * away, and a Metadata response should wait for that. */
 bool send_away_is_near(const struct api *api);

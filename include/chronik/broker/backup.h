@@ -1,4 +1,4 @@
-/* Backups of the metadata, and the restore of a new cluster from one (docs/operate/restore.md). */
+/* Backups of the metadata, and the restore of a new cluster from one (docs/operate/backups.md). */
 #ifndef CHRONIK_BROKER_BACKUP_H
 #define CHRONIK_BROKER_BACKUP_H
 

@@ -18,20 +18,17 @@ struct fencing_reason {
 };
 
 struct fencing {
-    struct timer timer;        /* three times a session */
-    bool has_others;           /* else only the disks are watched */
-    bool no_controller;        /* no controller was heard for a session */
-    bool disk_hangs;           /* a disk that the node cannot do without */
-    bool is_in_the_way;        /* it leads a partition that could commit without this node */
-    uint64_t yield_again_ns;   /* that does not count before this time */
-    uint64_t checked_ns;       /* when the timer last ran */
-    int64_t checked_wall_ms;   /* `checked_ns` by the wall clock */
-    uint64_t disk_reported_ns; /* when the disk usage was last passed to the metadata */
+    struct timer timer;      /* three times a session */
+    bool has_others;         /* else only the disks are watched */
+    bool no_controller;      /* no controller was heard for a session */
+    bool disk_hangs;         /* a disk that the node cannot do without */
+    bool blocks_successors;  /* it leads a partition that could commit without this node */
+    uint64_t yield_again_ns; /* that does not count before this time */
+    uint64_t checked_ns;     /* when the timer last ran */
+    int64_t checked_wall_ms; /* `checked_ns` by the wall clock */
     unsigned n_ticks_behind; /* consecutive ticks at which the lease has waited for the metadata */
-    unsigned n_ticks_without_lease; /* consecutive ticks */
-    uint64_t n_set_aside;           /* how often this process was set aside */
-    bool asks_for_fence;            /* such a request is in flight */
-    uint64_t ask_again_ns;          /* the image may not show the result of that request */
+    bool asks_for_fence;     /* such a request is in flight */
+    uint64_t ask_again_ns;   /* the image may not show the result of that request */
     const struct fencing_reason *logged;
 };
 

@@ -17,6 +17,24 @@ struct membership_conflict {
     uint64_t rejected_until_ns; /* the same, for a voter that rejects this node's cluster id */
     int32_t node;
     char address[280];
+    enum peer_refusal claim; /* PEER_EMPTY or PEER_ALONE if the other node lacks the secret */
+};
+
+/* A call from a member of another cluster to a node without data (callers.c). */
+struct membership_call {
+    uint64_t listens_ns; /* since when calls can arrive; 0 if the port was in use */
+    bool is_pending;     /* there was a call, and the node has not served since */
+    bool is_saved;       /* a file says so */
+    bool is_holding;     /* the node founds no cluster because of the call */
+    char text[200];      /* a sentence that names the caller */
+};
+
+/* The addresses at which a founder has last reached the other voters (reached.c). */
+struct membership_reached {
+    struct buf list; /* the content of the file */
+    uint64_t place;  /* see site_place() */
+    bool is_own;     /* this directory has reached the addresses, and not its original */
+    bool is_writing;
 };
 
 struct membership {
@@ -34,6 +52,8 @@ struct membership {
     bool disconnecting;          /* the links and the metadata are being closed for the rejoin */
     struct addresses *addresses; /* from STARTUP_JOIN until the node serves (addresses.c) */
     struct membership_conflict conflict;
+    struct membership_call call;
+    struct membership_reached reached;
     struct uuid admitted_history; /* of the member that has admitted this node, until it serves */
 
     /* abandon.c */

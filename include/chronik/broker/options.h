@@ -141,9 +141,12 @@ struct options {
     unsigned n_seeds;
     enum formation_origin origin; /* according to the node's files */
     bool may_found, asks_to_join; /* see struct formation_facts */
+    bool awaits_calls;            /* if it is empty and alone, it listens before it serves */
     char *secret;                 /* of the cluster; NULL: none */
-    char *previous_secret;        /* the old secret, which some nodes may still have; NULL: none */
-    char *jaas_file;              /* the path in KAFKA_OPTS, or NULL */
+    char *replaced_secret_file; /* the setting's value before an invitation replaced it, or NULL */
+    char *secret_in_log_dir;    /* the file with the secret, if the loss of a disk takes it along */
+    char *previous_secret;      /* the old secret, which some nodes may still have; NULL: none */
+    char *jaas_file;            /* the path in KAFKA_OPTS, or NULL */
     struct options_user first_user;
     /* The user that chronik.secure has put into super.users, or NULL. */
     const char *default_super_user;
@@ -173,6 +176,12 @@ struct options {
 static inline bool options_join(const struct options *o)
 {
     return !o->may_found && o->origin != ORIGIN_FOUNDED;
+}
+
+/* Returns true if the settings identify a cluster, so that an empty node can wait for its calls. */
+static inline bool options_expect_calls(const struct options *o)
+{
+    return o->cluster_id[0] != '\0' && o->secret != NULL;
 }
 
 /* The inputs of options_read(). */

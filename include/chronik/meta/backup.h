@@ -1,5 +1,5 @@
 /* Backups of the metadata in the bucket: their keys, their format, and the search for the newest
- * (docs/operate/restore.md).
+ * (docs/operate/backups.md).
  *
  *     metadata/CLUSTER/NUMBER-MARK    a backup; 16 and 8 hex digits. The highest is the newest
  *     metadata/CLUSTER.stamps/MARK    a stamp (bucket_record.h)

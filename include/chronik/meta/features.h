@@ -9,7 +9,7 @@
  * written in the newest version up to the level that brought something (wire_version_at). Level 0
  * is all that the first release knew. */
 #define LEVEL_FEATURE "chronik.version"
-enum { LEVEL_MAX = 15 }; /* of this release */
+enum { LEVEL_MAX = 16 }; /* of this release */
 
 /* From this level on voters grant leases, and the metadata has one min.insync.replicas for all
  * nodes. */
@@ -138,6 +138,14 @@ enum { LEVEL_OF_LOST_TOPICS = 15 };
 
 /* From this level on the coordinators' records name the principal that holds their memory. */
 enum { LEVEL_OF_HOLDERS = 15 };
+
+/* From this level on, a trim or a lowered retention hides records before they are deleted
+ * (meta/hidden.h). */
+enum { LEVEL_OF_HIDING = 16 };
+
+/* From this level on, every restore that copies uses the state RESTORING, and the note of a kept
+ * log lists its files. */
+enum { LEVEL_OF_CHECKED_RESTORES = 16 };
 
 /* Kafka's feature for eligible leader replicas (KIP-966). Elections use the ELR at either level;
  * level 0 only changes the ISR that clients see of a partition without a leader. */

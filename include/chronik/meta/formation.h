@@ -35,6 +35,7 @@ enum formation_contact {
     CONTACT_NONE,          /* there was no handshake: the node is at a step of its start */
     CONTACT_STARTING,      /* the peer takes no links yet */
     CONTACT_REFUSED,       /* for a reason that says nothing about clusters, such as the secret */
+    CONTACT_CALLED,        /* the peer only claims that this node is a member of its cluster */
     CONTACT_FOUND,         /* the nodes have only exchanged their standings */
     CONTACT_OTHER_VOTERS,  /* the nodes' Raft groups began with different voters */
     CONTACT_OTHER_CLUSTER, /* the cluster ids differ */
@@ -61,7 +62,8 @@ struct formation_facts {
     bool is_empty;      /* the log directories belong to no cluster */
     bool is_admitted;   /* a node that has joined can start without asking again */
     bool is_sole_voter; /* according to its Raft log */
-    bool expects_peers; /* it has addresses of other nodes, or is empty and was given a secret */
+    bool expects_peers; /* it has addresses or --join, or is empty and was given a secret */
+    bool is_alone;      /* neither its settings nor its metadata name another node */
 
     enum formation_contact contact;
     enum cluster_standing peer;
@@ -74,6 +76,7 @@ struct formation_facts {
 enum formation_action {
     FORMATION_STAY,    /* the node goes on with the metadata that it has, or creates metadata */
     FORMATION_WAIT,    /* the same, but only after other nodes have had time to answer */
+    FORMATION_HOLD,    /* the node founds no cluster, and waits for the operator or for a member */
     FORMATION_JOIN,    /* the node gives up its vote, if it has one, and asks to be admitted */
     FORMATION_ABANDON, /* the node leaves its unused cluster, and joins the peer's cluster */
     FORMATION_DOUBT,   /* the node restarts as an observer, unless it has a controller */

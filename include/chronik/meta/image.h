@@ -169,6 +169,7 @@ struct image_partition {
     struct uuid *directories;      /* of each replica, or NULL: see image_replica_directory() */
     struct image_remote *remote;   /* NULL: it was never tiered */
     struct image_mirrored *mirror; /* NULL: it was never mirrored (meta/mirror.h) */
+    struct image_hidden *hidden;   /* NULL: it never had hidden records (meta/hidden.h) */
 };
 
 static inline int32_t image_preferred_leader(const struct image_partition *p)

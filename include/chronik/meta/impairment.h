@@ -33,15 +33,21 @@ static inline bool impairment_is_slowness(enum impairment impairment)
     return impairment >= IMPAIRMENT_SLOW_DISK;
 }
 
+/* Returns true if the node replicates records, however slowly. */
+static inline bool impairment_can_write(enum impairment impairment)
+{
+    return impairment == IMPAIRMENT_NONE || impairment_is_slowness(impairment);
+}
+
 /* Return a clause such as "its disk is full", and the advice for the node. They accept any value
  * that the metadata has, also a value of a later release. */
 const char *impairment_cause(enum impairment impairment);
 struct text impairment_advice(enum impairment impairment, int32_t node, struct arena *arena);
 
-/* Returns true if the broker is impaired, and the partition can do without it: the unimpaired
- * members of the ISR can acknowledge writes, for which `need` members are required. Slowness never
- * leaves a single copy, and never holds up a reassignment. The controller removes a replica by this
- * rule, and the leader keeps it out by the same rule. */
+/* Returns true if the broker is impaired, and the partition can do without it: the members of
+ * the ISR that can write are at least `need`. A slow broker is spared only by unimpaired members,
+ * never leaves a single copy, and never holds up a reassignment. The controller removes a replica
+ * by this rule, and the leader keeps it out by the same rule. */
 bool impairment_is_spared(const struct image *image, const struct image_partition *partition,
                           unsigned need, const struct image_broker *broker);
 
@@ -69,6 +75,8 @@ struct vitals {
     uint32_t written_kb; /* appended to the logs */
     /* The worst links, the worst first. Whichever node is impaired, one link avoids that node. */
     struct vitals_link links[2];
+    bool has_saturated_peer; /* a slow follower lacks the capacity for this leader's load */
+    int32_t saturated_peer;
 };
 
 #endif

@@ -33,6 +33,13 @@ int64_t image_kept_since_ms(const struct image *image);
 const struct image_topic *image_restoring_topic(const struct image *image,
                                                 const struct image_topic *deleted);
 
+/* Only a mirror's recopy deletes a topic that is still mirrored. */
+bool kept_was_recopied(const struct image_topic *deleted);
+
+/* Returns true for a topic that a recopy has deleted, until a new copy has caught up. The
+ * deleted topic may be the last copy meanwhile, so its grace period does not end. */
+bool image_kept_awaits_refill(const struct image *image, const struct image_topic *deleted);
+
 /* Returns true if a restore would get records of the deleted topic from the bucket. */
 static inline bool kept_is_in_bucket(const struct image_topic *deleted)
 {

@@ -208,6 +208,10 @@ void meta_quorum(struct meta *meta, struct meta_quorum *ret_quorum);
  * size of all logs. */
 void meta_note_disk(struct meta *meta, const struct disk_space *space, uint64_t log_bytes);
 
+/* Returns true if this node is the controller, and keeps that slow node in the ISRs because it
+ * lacks the capacity for the load. */
+bool meta_node_is_saturated(const struct meta *meta, int32_t id);
+
 /* Sets the vitals that are reported to the controller (impairment.h). */
 struct vitals;
 void meta_note_vitals(struct meta *meta, const struct vitals *vitals);
@@ -268,6 +272,7 @@ enum meta_request_kind {
     META_MIRROR_TOPICS,
     META_MIRROR_RULES,
     META_APPEND_EVENTS,
+    META_SET_HIDDEN,
 };
 
 /* The untyped form of the functions below. */
@@ -364,6 +369,13 @@ static inline struct meta_request *meta_set_remote(struct meta *meta,
                                                    uint64_t deadline_ns, meta_done *done, void *arg)
 {
     return meta_ask(meta, META_SET_REMOTE, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *meta_set_hidden(struct meta *meta,
+                                                   const struct meta_set_hidden_request *request,
+                                                   uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_SET_HIDDEN, request, deadline_ns, done, arg);
 }
 
 static inline struct meta_request *meta_purge_topic(struct meta *meta,

@@ -56,6 +56,10 @@ static inline uint64_t site_run_hash(uint64_t path_hash, const struct uuid *inca
 uint64_t meta_last_run(const struct meta *meta);
 void meta_save_run(const struct meta *meta, uint64_t run);
 
+/* Like meta_last_run(), for the hash of the directory whose saved addresses this voter has used. */
+uint64_t meta_last_place(const struct meta *meta);
+void meta_save_place(const struct meta *meta, uint64_t place);
+
 /* Call it before the node registers, and whenever the view changes. */
 void meta_note_site(struct meta *meta, struct site_view view);
 

@@ -15,13 +15,31 @@ enum stray_action {
     STRAY_COMMIT, /* gives the groups their offsets in the topic `topic_id`, before it is opened */
     STRAY_DROP_RESET, /* forgets the kept offsets of the group `topic` with the time `segment` */
     STRAY_CONCLUDE,   /* ends the copy to a `partition` whose source is lost */
+    STRAY_HOLD,       /* keeps the source for the restore into `topic`; to be repeated */
+    STRAY_CHECK_ROOM, /* KAFKA_STORAGE_ERROR if the disk of a replica of `partition` is short */
+    STRAY_RESERVE,    /* like STRAY_HOLD, for a restore that follows the restore into `topic` */
+    STRAY_PEEK,       /* reads the timestamp of the source's first batch */
+    STRAY_SHOW = 16,  /* lowers the visible start of the `spans` of the topic `topic_id` */
 };
 
+/* A hold lasts at least this long after it was last requested, unless its restore ends. */
+enum { STRAY_HOLD_MIN_MS = 3600 * 1000 };
+
 /* What a DescribeStrays request lists instead of logs or deleted topics. */
-enum stray_listing { STRAY_LISTS_RANGES = 1, STRAY_LISTS_RESETS };
+enum stray_listing {
+    STRAY_LISTS_RANGES = 1, /* the hidden records, and the kept records in the bucket */
+    STRAY_LISTS_RESETS,
+    STRAY_LISTS_SPANS,   /* what an undo would show in the partitions that the node leads */
+    STRAY_LISTS_READERS, /* the positions of the node's groups in a topic */
+};
+
+enum { STRAY_SPANS_MAX = 2000 }; /* in one request or response */
 
 /* The path of a partition's kept records in the bucket: this prefix, and TOPIC-ID/PARTITION. */
 #define STRAY_RANGE_PREFIX "bucket:"
+
+/* Likewise for a partition's hidden records. */
+#define STRAY_HIDDEN_PREFIX "hidden:"
 
 /* Why a group's former offsets are kept. The numbers are stored. */
 enum reset_cause { RESET_MOVED, RESET_OFFSETS_DELETED, RESET_GROUP_DELETED, RESET_CAUSES };
@@ -29,9 +47,25 @@ enum reset_cause { RESET_MOVED, RESET_OFFSETS_DELETED, RESET_GROUP_DELETED, RESE
 /* The values of `left_ms` in DescribeStrays for a log that does not expire. */
 enum { STRAY_LEFT_PERMANENT = -1, STRAY_LEFT_HELD = -2 };
 
-/* A topic that has no deleted topic as its `restored_from` has this setting until its records are
- * back. No batch is that small, so no producer takes one of their offsets. The tools and nodes of
- * earlier releases rely on this value. */
+/* From LEVEL_OF_CHECKED_RESTORES on, this value of UNDELETE_CONFIG creates the topic for a restore
+ * of kept records or single logs. The request's retention.ms and retention.bytes are the least that
+ * the records need, and the controller raises them as far as the topic policies allow. */
+#define UNDELETE_LOGS "logs"
+
+/* The `restored_from` of such a topic until STRAY_OPEN_TOPIC. No topic has this id. */
+static inline struct uuid restore_logs_id(void)
+{
+    return (struct uuid){ .bytes = { [15] = 2 } };
+}
+
+static inline bool restore_is_from_logs(const struct uuid *restored_from)
+{
+    const struct uuid logs = restore_logs_id();
+    return uuid_equal(restored_from, &logs);
+}
+
+/* Below that level, and with the tool of an earlier release, this setting closes the topic instead.
+ * No batch is that small, so no producer takes an offset of the records. */
 #define STRAY_GATE_CONFIG "max.message.bytes"
 enum { STRAY_RESTORING_BYTES = 60 };
 
@@ -47,6 +81,13 @@ static inline bool image_topic_is_being_restored(const struct image_topic *topic
 {
     return !uuid_is_zero(&topic->restored_from) ||
            stray_gate_is_closed(image_config(&topic->configs, text_of(STRAY_GATE_CONFIG)));
+}
+
+/* Returns true if the topic, which may be NULL, is the unfinished restore of a deleted topic. */
+static inline bool image_topic_is_undeletion(const struct image_topic *topic)
+{
+    return topic != NULL && !uuid_is_zero(&topic->restored_from) &&
+           !restore_is_from_logs(&topic->restored_from);
 }
 
 #endif

@@ -14,19 +14,23 @@
 struct replicas_behind {
     uint64_t partitions; /* replicas that are awaited */
     uint64_t offsets;    /* the sum of their ends, which shows progress */
+    uint64_t lag;        /* the committed offsets that they lack */
 };
 
 struct catch_up {
     struct timer timer;
     bool is_started;
-    bool done;          /* no replica is awaited at present */
-    bool has_been_done; /* at some time since the start */
-    bool is_stalled;    /* the awaited replicas have made no progress for some seconds */
+    bool done;              /* no replica is awaited at present */
+    bool has_been_done;     /* at some time since the start */
+    bool is_stalled;        /* the awaited replicas have made no progress for some seconds */
+    bool is_falling_behind; /* they lack more than at `mark`, and still some of what they lacked */
     struct replica_scan scan;
     uint64_t scan_ns;              /* no scan begins before */
     struct replicas_behind found;  /* by the scan so far */
     struct replicas_behind behind; /* at the last scan */
     uint64_t began_ns, moved_ns;   /* when `behind` changed last */
+    struct replicas_behind mark;   /* at a scan some seconds ago */
+    uint64_t mark_ns;
 };
 
 void catch_up_init(struct replicas *r);

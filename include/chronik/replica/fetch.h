@@ -1,10 +1,10 @@
 /* One fetch under way: reads what its session's dirty entries have, and waits where that is too
  * little.
  *
- * Done as soon as min_bytes are there, an entry has an error, or the wait is over; with everything
- * collected by then. Reads from disk do not hold up the loop or other entries. The first batch
- * comes even when it is larger than every limit (KIP-74), but a fetch may have to wait for memory
- * (response_memory.h). A client in the rack of another replica
+ * Done as soon as min_bytes are there, a size limit leaves records behind, an entry has an error,
+ * or the wait is over; with everything collected by then. Reads from disk do not hold up the loop
+ * or other entries. The first batch comes even when it is larger than every limit (KIP-74), but a
+ * fetch may have to wait for memory (response_memory.h). A client in the rack of another replica
  * is sent there instead (KIP-392), where replica.selector.class says so. */
 #ifndef CHRONIK_REPLICA_FETCH_H
 #define CHRONIK_REPLICA_FETCH_H
@@ -46,7 +46,7 @@ struct fetch {
     uint64_t asked;             /* bytes that reads from disk may bring */
     bool looked, any_error, expired;
     bool rescan;  /* an entry has changed during a scan */
-    bool full;    /* the next batch does not fit into the response */
+    bool full;    /* the next batch of an entry exceeds the entry's or the response's limit */
     bool starved; /* the last scan has left records unread for lack of memory */
 };
 

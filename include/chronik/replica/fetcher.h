@@ -45,6 +45,8 @@ struct following {
     bool streaming;          /* a fetch was sent, and no response has ended it */
     int64_t requested_in;    /* number of its last fetch; responses to earlier ones are ignored */
     uint64_t behind_bytes;   /* received since it last reached the high watermark */
+    bool was_current;        /* it has reached the high watermark since its last fetch */
+    bool may_trail;          /* it has since fallen behind on a node that was set aside as slow */
     int64_t seen_end;        /* the leader's end at the previous chunk: struct copy_piece */
     struct truncation *truncation; /* in progress, or NULL */
     struct timer retry;            /* fetches again */
@@ -82,6 +84,10 @@ void fetcher_durable_moved(struct partition *p);
 
 /* Reports this node's follower throttle to all leaders. */
 void fetchers_throttle_changed(struct replicas *replicas);
+
+/* Call while a large frame of the leader is arriving, or else while a disk write is slow. If the
+ * leader's records are delayed by that, an empty progress report tells it that the link works. */
+void fetcher_confirm_delay(struct replicas *replicas, int32_t leader, bool is_receiving);
 
 /* Resumes the partitions that waited for room in the store. */
 void fetchers_resume(struct replicas *replicas);

@@ -10,7 +10,7 @@
  * follower is proposed for the set when it durably has everything that is committed and everything
  * from before this leader; it is proposed for removal when it has not durably caught up for
  * replica.lag.time.max.ms. A follower that is set aside (meta/impairment.h) is proposed only if the
- * set needs it. */
+ * set needs it. A slow follower still holds the high watermark back meanwhile (trailing.h). */
 #ifndef CHRONIK_REPLICA_ISR_H
 #define CHRONIK_REPLICA_ISR_H
 
@@ -18,6 +18,7 @@
 #include <chronik/base/text.h>
 #include <chronik/io/timer.h>
 #include <chronik/replica/scan.h>
+#include <chronik/replica/trailing.h>
 
 struct partition;
 struct image_partition;
@@ -38,6 +39,7 @@ struct follower {
     uint64_t caught_up_ns; /* when its durable end last matched the leader's end */
     int64_t mark_end;      /* the leader's end at `mark_ns` */
     uint64_t mark_ns;      /* becomes `caught_up_ns` once the follower reaches `mark_end` */
+    struct trailing trailing;
 };
 
 struct isr {
@@ -60,7 +62,8 @@ struct isr_proposer {
     struct loop_task send;
     struct replica_scan join_scan, lag_scan;
     struct timer lag_timer;
-    uint64_t lag_ns; /* replica.lag.time.max.ms when `lag_scan` began */
+    struct timer assumption_timer; /* for the next trailing.assumed_until_ns */
+    uint64_t lag_ns;               /* replica.lag.time.max.ms when `lag_scan` began */
 };
 
 void isr_proposer_init(struct replicas *r);
@@ -80,7 +83,8 @@ void isr_follow(struct partition *p, const struct image_partition *state, bool n
 bool isr_knows(const struct partition *p, int32_t broker);
 bool isr_follower_has_fetched(const struct partition *p, int32_t broker);
 
-/* Returns true if the high watermark waits for the broker: it is in the ISR, or about to join. */
+/* Returns true if the high watermark may wait for the broker: it is in the ISR, is about to join,
+ * or trails. */
 bool isr_counts(const struct partition *p, int32_t broker);
 
 /* Returns true if the broker's replica is relied on: it is a member, may be one, or is eligible. */
@@ -88,6 +92,10 @@ bool isr_relies_on(const struct partition *p, int32_t broker);
 
 /* The committed end as defined above; at most the leader's durable end. */
 int64_t isr_committed_end(const struct partition *p);
+
+/* Returns the leader's next high watermark: the committed end, as far as trailing followers allow.
+ * The caller has to advance to it. */
+int64_t isr_commit(struct partition *p);
 
 /* Returns true if every replica that can win a clean election has exactly this leader's log. A high
  * watermark at the log's end does not show that: a follower may have yet to truncate. */

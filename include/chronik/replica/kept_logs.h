@@ -28,13 +28,26 @@ void kept_logs_stop(struct replicas *r);
 /* Returns the wall clock time at which the grace period of a deleted topic ends on the disks. */
 int64_t kept_topic_ends_ms(struct replicas *r, const struct image_topic *deleted);
 
-/* Like partition_delete_records(), for an administrator's trim. The records are kept first, so the
- * log start may move a moment later, and does not move if the leadership or the lease ends. */
+/* Sets `ret_holds` to the directory's holds after a sign of life of the restore into `target`. A
+ * zero `target` stands for a restore that has no topic yet. */
+void kept_renew_hold(struct replicas *r, const struct stray_dir *dir, const struct uuid *target,
+                     struct stray_hold ret_holds[STRAY_HOLDS]);
+
+/* Returns a topic whose unfinished restore holds the directory, or NULL. */
+const struct image_topic *kept_dir_holder(struct replicas *r, const struct stray_dir *dir);
+
+/* Like partition_delete_records(), for an administrator's trim. The records are hidden or kept
+ * first, so the visible start moves a moment later, unless the leader epoch ends. */
 int kept_trim_records(struct partition *p, int64_t offset);
 
 /* Like kept_trim_records(), for expired records. Returns false and does nothing if the expiry is
- * routine, because no retention of the topic was lowered within the last grace period. */
-bool kept_expire_records(struct partition *p, int64_t offset);
+ * routine, because no retention of the topic was lowered within the last grace period.
+ * `spares_hidden`: some hidden records have not expired. */
+bool kept_expire_records(struct partition *p, int64_t offset, bool spares_hidden);
+
+/* Returns the wall clock time at which a grace period of the partition's records ends, or
+ * GRACE_HELD. `hold` may be NULL. */
+int64_t kept_records_ends_ms(struct partition *p, int64_t since_ms, const struct stray_hold *hold);
 
 /* Returns the wall clock time at which a grace period begins now. */
 int64_t kept_now_ms(const struct replicas *r);

@@ -12,6 +12,7 @@
 #define CHRONIK_REPLICA_LOG_DIRS_H
 
 #include <chronik/base/map.h>
+#include <chronik/base/diag.h>
 #include <chronik/io/timer.h>
 #include <chronik/meta/config.h>
 #include <chronik/meta/image.h>
@@ -30,13 +31,22 @@ struct disk_balance {
     uint64_t smallest;  /* the least that is worth a move in this pass */
 };
 
+/* The replicas that have no log because of a twin (store_find_twin()). */
+struct twins {
+    struct list refused; /* of struct replica_dir */
+    struct timer retry;
+    struct diag_limit warnings;
+};
+
 /* A part of struct replicas. */
 struct log_dirs {
-    bool several; /* else nothing here is used */
+    struct twins twins;
+    bool several; /* else nothing below is used */
     bool running;
     struct timer tick;
     size_t turn;                 /* for stores_choose() */
     uint64_t hanging;            /* a mask of stores */
+    uint64_t reported;           /* stores that an unanswered request has reported as hanging */
     unsigned n_offline;          /* in the metadata, at the last tick */
     uint64_t offline_since_ns;   /* when that number last rose */
     struct replica_scan replace; /* for the replicas of offline directories */
@@ -62,6 +72,8 @@ struct replica_dir {
     struct log_move *move;     /* NULL: none */
     int32_t moved_epoch;       /* the leader epoch that the last move began; 0: none */
     struct list link;          /* in `unassigned` while the metadata has to be changed */
+    struct list twin_link;     /* in `twins.refused` while a twin has the directory's name */
+    struct uuid twin_id;       /* the topic id of that twin */
 };
 
 void log_dirs_init(struct replicas *r);

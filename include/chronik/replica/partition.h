@@ -13,6 +13,7 @@
 #define CHRONIK_REPLICA_PARTITION_H
 
 #include <chronik/io/loop.h>
+#include <chronik/replica/only_copy.h>
 #include <chronik/replica/fetcher.h>
 #include <chronik/replica/isr.h>
 #include <chronik/replica/log_dirs.h>
@@ -47,6 +48,7 @@ struct partition {
     int64_t opened_end; /* the lowest end of the log since then */
     struct replica_dir dir;
     struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
+    struct hiding *hiding;           /* NULL unless it has hidden records (hidden.h) */
     struct copier *copier;           /* the mirror layer's, while this node leads; or NULL */
     struct partition_cut *cut;       /* NULL unless a leader is cutting its log (mirrored.h) */
     int32_t synced_cut_epoch;        /* of the last cut after which it shared the ISR, or 0 */
@@ -60,11 +62,12 @@ struct partition {
     bool was_mirrored; /* or still is (mirrored.h) */
     struct isr isr;    /* of a leader */
     struct following following; /* of a follower */
+    struct only_copy only_copy;
     struct replica_status status;
     int64_t epoch_start;     /* the log's end when this leader began (KIP-207) */
     uint64_t epoch_start_ns; /* the loop time at that moment */
     int64_t high_watermark;
-    int64_t stable_end;         /* the last stable offset that watches were notified of */
+    int64_t stable_end;         /* the log_decided_end() that watches were notified of */
     uint64_t unstable_since_ns; /* since when that is below the high watermark; 0: it is not */
     uint64_t warned_ns;         /* when that was last logged */
     struct list uncommitted;    /* in replicas->uncommitted */
@@ -110,6 +113,16 @@ const struct image_partition *partition_metadata(const struct partition *p);
  * with another leader or in-sync set. In that epoch the log is fetched again. */
 void partition_report_damage(struct partition *p, const struct image_partition *state);
 
+/* Returns true if this node has asked the controller to replace this leader, whose log is damaged
+ * or whose directory hangs. The replica leaves the ISR at once, and may learn of that late. */
+bool partition_is_yielding(const struct partition *p);
+
+/* Returns true if no successor can have committed anything. Otherwise a consumer that reads past
+ * the end has probably read from a new leader: it gets NOT_LEADER_OR_FOLLOWER, since
+ * OFFSET_OUT_OF_RANGE would reset its position. So does a producer whose sequence is ahead, since
+ * OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal to it. */
+bool partition_is_sure(const struct partition *p);
+
 /* Returns a node that may have what this replica cannot read: one that is in sync, eligible or
  * offline; or -1. Any other follower would be in sync if it had these batches. */
 int32_t partition_other_copy(const struct partition *p);
@@ -137,6 +150,9 @@ bool partition_refetch(struct partition *p, enum discard_reason reason, const ch
  * of another history (rule 14). */
 bool partition_has_returned_with(const struct partition *p, int64_t offset);
 
+/* Returns true if the log may predate an unclean election, and has not rejoined the ISR since. */
+bool partition_may_have_missed_election(const struct partition *p);
+
 /* Returns true if an election may have dropped committed records of this log from `offset` on
  * (rule 14). The high watermark cannot rule that out, because it is saved with a delay. */
 bool partition_may_lose_committed(const struct partition *p, int64_t offset);
@@ -163,8 +179,18 @@ void partition_appended(struct partition *p);
  * 0 or -errno. */
 int partition_delete_records(struct partition *p, int64_t offset);
 
+/* Returns an offset below which no later leader of a clean election shows records. */
+int64_t partition_deleted_end(const struct partition *p);
+
+/* Returns true if the bucket has records that this disk may lack. */
+bool partition_needs_bucket(const struct partition *p);
+
+/* Returns the last stable offset that clients are told. As in Kafka, a transaction that has begun
+ * below the log start offset holds it back only that far. */
+int64_t partition_stable_offset(const struct partition *p);
+
 /* Returns the end of what consumers may read: the high watermark, or with `committed`
- * (read_committed) the last stable offset. */
+ * (read_committed) log_decided_end(), which is at most the last stable offset. */
 int64_t partition_visible_end(const struct partition *p, bool committed);
 
 /* Like log_aborted_forgotten(), for readers that outlive a log: it also rises when another log

@@ -18,7 +18,12 @@ void refusals_add(struct replicas *r, struct bytes topic, int32_t partition, con
 /* Returns true if the producer's batch before `b` was refused. */
 bool refusals_precede(const struct partition *p, const struct batch *b);
 
-/* Forgets that an earlier attempt of `b` was refused. */
+/* Notes that the producer of `b` was asked for a rewind. The note holds for all epochs and
+ * sequences, because the Java producer renumbers its batches in flight when it bumps its epoch. */
+void refusals_add_rewind(const struct partition *p, const struct batch *b);
+bool refusals_await_rewind(const struct partition *p, const struct batch *b);
+
+/* Forgets that an earlier attempt of `b` was refused, and that a rewind was asked for. */
 void refusals_remove(const struct partition *p, const struct batch *b);
 
 #endif

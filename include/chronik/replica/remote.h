@@ -124,4 +124,16 @@ int64_t remote_take_suspect(struct remote_partition *rp);   /* 0: there is none 
 /* On a leader, requests that log start offset. */
 void remote_move_start(struct remote_partition *rp, int64_t offset);
 
+/* Returns true if the leader knows of lost records below that offset, which hold up the partition
+ * until its start passes them. Accepts NULL. */
+bool remote_start_ends_loss(const struct remote_partition *rp, int64_t offset);
+
+/* On a leader, raises `*start` past the records from there on that retention removes. Returns false
+ * if the call has to be repeated after a download. */
+bool remote_find_expired(struct remote_partition *rp, int64_t now_ms, int64_t *start);
+
+/* Returns the end of the remote segment by which retention judges that offset, or -1 if the disk
+ * decides or the manifest is not loaded. Accepts NULL. */
+int64_t remote_segment_end(struct remote_partition *rp, int64_t offset);
+
 #endif

@@ -13,7 +13,9 @@
 #include <chronik/meta/topic_kind.h>
 #include <chronik/replica/catch_up.h>
 #include <chronik/replica/full_disk.h>
+#include <chronik/replica/node_state.h>
 #include <chronik/replica/partition.h>
+#include <chronik/replica/hidden.h>
 #include <chronik/replica/kept_logs.h>
 #include <chronik/replica/response_memory.h>
 #include <chronik/replica/scan.h>
@@ -53,14 +55,10 @@ struct replicas {
     const struct stores *stores; /* NULL until they are open */
     struct diag *diag;
     int32_t node_id;
-    struct meta *meta;    /* its image may be replaced: get it again in each turn */
-    bool started;         /* store and metadata are available */
-    bool is_handing_over; /* see replicas_are_sure() */
-    bool is_outdated;     /* the metadata is known to be stuck, so consumers are refused too */
-    bool may_be_replaced; /* it has stayed without a lease: see api/send_away.h */
-    bool seems_dead;      /* in the first seconds of that state */
-    bool is_set_aside;    /* the metadata records an impairment of this node */
-    int32_t silent_node;  /* a peer that has just stopped responding, and may soon be replaced */
+    struct meta *meta; /* its image may be replaced: get it again in each turn */
+    bool started;      /* store and metadata are available */
+    struct node_facts facts;
+    int32_t silent_node; /* a peer that has just stopped responding, and may soon be replaced */
     uint64_t silent_until_ns; /* when that observation expires */
     /* the directory is not the one that the cluster knew last: its committed records may have been
      * superseded */
@@ -106,8 +104,10 @@ struct replicas {
     int32_t fetch_wait_max_ms;        /* replica.fetch.wait.max.ms */
     struct list closed_feeds;         /* whose entries are still being freed */
     struct isr_proposer proposer;
+    struct list backlogs; /* of the nodes with trailing followers (trailing.h) */
     struct strays strays;
     struct kept_logs kept_logs;
+    struct hidden_logs hidden_logs;
 };
 
 void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int32_t node_id,
@@ -131,17 +131,17 @@ void replicas_topic_config_changed(struct replicas *r, struct text name);
  * give its partitions away as those of a failed node. Without a lease, appends are refused with
  * NOT_LEADER_OR_FOLLOWER, coordinators do not answer, and nothing is deleted. Batches already
  * appended keep waiting until they are committed, another node leads, or they time out. Committed
- * records can still be read, as in Apache Kafka, unless `is_outdated` is set. */
+ * records can still be read, as in Apache Kafka, unless the metadata is outdated. */
 static inline bool replicas_hold_lease(const struct replicas *r)
 {
     return loop_now_ns(r->loop) < r->lease_until_ns;
 }
 
-/* Returns true if no successor can have committed anything; a stopping node asks for successors.
- * Otherwise a consumer that reads past the end has probably read from a new leader: it gets
- * NOT_LEADER_OR_FOLLOWER, since OFFSET_OUT_OF_RANGE would reset its position. So does a producer
- * whose sequence is ahead, since OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal to it. */
-bool replicas_are_sure(const struct replicas *r);
+/* Returns true if the node's present state has that service. */
+static inline bool replicas_serve(const struct replicas *r, enum node_service service)
+{
+    return node_state_serves(&r->facts, replicas_hold_lease(r), service);
+}
 
 /* Returns true if this node holds a lease, and the metadata's settings have reached all logs. */
 bool replicas_may_delete(const struct replicas *r);

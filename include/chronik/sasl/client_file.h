@@ -15,6 +15,7 @@ struct client_file {
     struct text trusted_file;
     struct text registry;         /* "https://one:8081,https://two:8081"; null: not written */
     struct text registry_trusted; /* like `trusted`, for the registry */
+    bool has_short_timeouts;
 };
 
 /* Returns NULL, or a sentence that says why these values cannot be written into a file. */

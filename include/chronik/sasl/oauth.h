@@ -19,9 +19,13 @@ struct oauth {
     struct tls *tls;
     struct buf message; /* the SASL message with the last token */
     uint64_t renew_ns;  /* from this time on a connection needs a new token */
+    bool is_fixed;      /* there is no source of tokens, so the message serves every connection */
 };
 
 struct oauth *oauth_new(const struct oauth_options *options);
+
+/* Returns a login that always presents this token, even after a broker has refused the token. */
+struct oauth *oauth_new_fixed(struct text token);
 void oauth_free(struct oauth *oauth);
 
 /* Returns the path of a file: URL, or NULL. */
@@ -46,7 +50,7 @@ struct oauth_request {
     struct https_request *post; /* NULL: none is in flight */
 };
 
-/* Obtains a token, unless the last token is fresh. `done` may be called from inside. */
+/* Obtains a token, unless the last token is fresh or fixed. `done` may be called from inside. */
 void oauth_request_start(struct oauth_request *request);
 
 /* Harmless if the request is not in flight. */

@@ -62,7 +62,14 @@ enum peer_refusal {
     PEER_ENCRYPTED,    /* retry with TLS: both sides support it */
     PEER_OTHER_SITE,   /* exactly one of the two nodes is part of a declared copy */
     PEER_FORKED,       /* the dialler's metadata has continued under other controllers */
+
+    /* The answers of a single node to a member of another cluster, whose secret it lacks. No proof
+     * follows them, so an older release sees a broken connection, and dials again at once. */
+    PEER_EMPTY, /* the node has no data, and does not serve */
+    PEER_ALONE, /* the node is a cluster that is in use */
 };
+
+enum { PEER_CLUSTER_ID_MAX = 64 }; /* bytes, with the NUL; a longer id is cut off */
 
 /* What a node says in the handshake about its place in a cluster. */
 struct peer_identity {
@@ -83,9 +90,10 @@ struct peer_contact {
     uint16_t port;
     const char *failure; /* what the operator should know; NULL if nothing has failed */
     enum peer_refusal refusal;
-    bool is_by_peer;               /* the refusal is the peer's */
-    bool is_proven;                /* the peer is another process that knows the secret */
-    struct peer_identity identity; /* valid only then */
+    bool is_by_peer;                      /* the refusal is the peer's */
+    bool is_proven;                       /* the peer is another process that knows the secret */
+    struct peer_identity identity;        /* only a claim otherwise */
+    char cluster_id[PEER_CLUSTER_ID_MAX]; /* that a caller gives as its own, or "" */
 };
 
 struct peers_config {
@@ -126,6 +134,10 @@ struct peers_handler {
 
     /* A link that this node has dialled, or whose caller has proven the secret, did not open. */
     void (*failed)(void *arg, const struct peer_contact *contact);
+
+    /* A caller has sent its identity, but has not proven the secret. Returns the answer:
+     * PEER_WRONG_SECRET, PEER_STARTING, PEER_EMPTY or PEER_ALONE. Optional. */
+    enum peer_refusal (*unproven)(void *arg, const struct peer_contact *contact);
 
     /* The peer's address refuses connections, or a new process is starting there (`starts`). */
     void (*unreachable)(void *arg, int32_t peer, bool starts);
@@ -183,6 +195,9 @@ enum peer_dialling { PEER_NOT_DIALLING, PEER_CONNECTING, PEER_RESOLVING };
 /* Returns the state of a link to that address that this node has dialled, and that is not open. */
 enum peer_dialling peers_dialling(const struct peers *peers, const char *host, uint16_t port);
 
+/* Returns true if an accepted connection has not finished its handshake. */
+bool peers_have_caller(const struct peers *peers);
+
 /* Sets the cluster id, which is "" until there is a cluster. Peers of another cluster are refused
  * from now on. */
 void peers_set_cluster(struct peers *peers, const char *cluster_id);
@@ -236,6 +251,10 @@ void link_send(struct peer_link *link, struct chain *frame);
 
 /* Bytes that the kernel has not taken yet. */
 size_t link_queued(const struct peer_link *link);
+
+/* Returns true if a frame is incomplete, and a part of it has arrived since that time. */
+bool link_is_receiving(const struct peer_link *link, uint64_t since_ns);
+
 void link_close(struct peer_link *link);
 
 void peers_metrics(struct peers *peers, struct metrics *metrics);

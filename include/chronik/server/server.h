@@ -86,6 +86,9 @@ void server_user_changed(struct server *server, struct text user);
  * would. */
 void server_send_away(struct server *server);
 
+/* Begins to mark connections, after reroute_add_node(). */
+void server_reroute(struct server *server);
+
 /* Closes the connections that have logged in with a removed delegation token. */
 void server_token_removed(struct server *server, struct text id);
 

@@ -46,6 +46,7 @@ struct discard {
     enum discard_reason reason;
     unsigned n_in_sync; /* other replicas with all committed records, according to the metadata */
     bool fails_if_full; /* log_keep_suffix() reports a full disk instead of waiting for space */
+    bool has_grace;     /* log_keep_range() keeps the records only for a grace period */
 
     /* Called if the files are kept. 0: the log is durably removed; -errno: the log stays. */
     void (*done)(struct discard *discard, int error);
@@ -72,6 +73,19 @@ bool log_is_prefix_of(const struct log *log, const struct log *other);
  * committed records (DISCARD_DIVERGED). -EINPROGRESS: `done` follows, with 0 once the copy is
  * durable; then the log may be truncated. -EIO: the store is closing or offline. */
 int log_keep_suffix(struct log *log, int64_t offset, struct discard *discard);
+
+/* Like log_keep_suffix(), for the records [from, to) before the local start passes them. The log
+ * may be appended to meanwhile. The stray has hard links to whole segments, up to the markers of
+ * the transactions that are open at `to`, as far as the log has those markers by now. A truncation
+ * inside such a segment shortens the stray too, but later appends do not extend the stray. Without
+ * hard links the segments are copied, unless that would use the disk's reserve.
+ *
+ * With `has_grace` no segment is read or copied. -EPERM: the log gets no grace period now. */
+int log_keep_range(struct log *log, int64_t from, int64_t to, struct discard *discard);
+
+/* Returns true if the last successful log_keep_range() without `has_grace` has covered [from, to),
+ * and the log has not been truncated since; or if an earlier such stray has the same records. */
+bool log_has_kept_range(const struct log *log, int64_t from, int64_t to);
 
 /* Suppresses `done`; a log that is not removed yet stays. Harmless if no discard is in progress. */
 void log_discard_cancel(struct discard *discard);

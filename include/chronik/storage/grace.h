@@ -3,8 +3,8 @@
  * The files of a deleted topic, of a replica that has moved or was fetched again, and of records
  * that an administrator has removed become a stray directory (stray_dirs.h), which is removed when
  * its grace period ends. The oldest directories are removed earlier if the disk is short of space
- * or inodes. A policy, which knows the metadata, decides about the periods. Call from the loop's
- * thread only. */
+ * or inodes, unless a restore holds them. A policy, which knows the metadata, decides about the
+ * periods. Call from the loop's thread only. */
 #ifndef CHRONIK_STORAGE_GRACE_H
 #define CHRONIK_STORAGE_GRACE_H
 
@@ -12,6 +12,13 @@
 
 #define GRACE_PERMANENT INT64_MAX       /* only an operator removes the directory */
 #define GRACE_HELD      (INT64_MAX - 1) /* a restore is reading it */
+
+/* What a disk that is short of space needs of the hidden records (log_hidden.h). */
+struct shortage {
+    uint64_t bytes;         /* at least 1 */
+    int64_t before_ms;      /* of the oldest directory that could give way instead; or INT64_MAX */
+    uint64_t full_since_ns; /* loop time since which the disk takes no appends; 0: it takes them */
+};
 
 struct grace_policy {
     /* Returns true if the log is kept, and sets the times in `terms`. If `since_ms` stays 0, the
@@ -22,8 +29,14 @@ struct grace_policy {
     int64_t (*ends_ms)(struct grace_policy *policy, const struct stray_dir *dir);
 
     /* Returns true if the policy takes over the deletion of the records below `offset`, which have
-     * expired. Optional. */
-    bool (*expires)(struct grace_policy *policy, const struct log *log, int64_t offset);
+     * expired. `spares_hidden`: some hidden records have not expired. Optional. */
+    bool (*expires)(struct grace_policy *policy, const struct log *log, int64_t offset,
+                    bool spares_hidden);
+
+    /* Has hidden records deleted. Returns true if their space is worth waiting for. Needed if the
+     * owner calls store_count_hidden(). */
+    bool (*makes_room)(struct grace_policy *policy, const struct store *store,
+                       const struct shortage *shortage);
 
     /* Ends log_keep_prefix(): the records below `offset` may go now. With an error (-errno) they
      * could not be kept. Returns false to be called again later. */
@@ -71,7 +84,17 @@ void store_erase_journal(struct store *store, uint64_t max_age_ns);
 /* Returns the number of directories that were removed early since the last call. */
 uint64_t store_take_evictions(struct store *store);
 
-/* Returns the bytes that can be appended if all grace periods end early. */
-uint64_t store_room_without_grace(const struct store *store);
+/* Returns the bytes that can be appended if all directories that are not held give way. */
+uint64_t store_room_without_grace(struct store *store);
+
+/* Returns false while store_room_without_grace() is too low, because directories are giving way or
+ * freed space has not been measured yet. A call of that function starts the measurement. */
+bool store_room_is_settled(const struct store *store);
+
+/* Returns true if appends wait or fail for lack of space on the disk. */
+bool store_is_full(const struct store *store);
+
+/* Returns the room below which the disk is short of space, so that directories give way. */
+uint64_t store_grace_margin(const struct store *store);
 
 #endif

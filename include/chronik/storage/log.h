@@ -165,6 +165,16 @@ int log_read(struct log *log, struct log_read *read);
 /* Returns the offset from which reads are served from memory, at once. */
 int64_t log_memory_start(const struct log *log);
 
+struct log_extent {
+    int64_t end; /* offset after the last batch; the first offset when there is no batch */
+    uint64_t bytes;
+};
+
+/* Returns the whole batches from `offset` on that end below `below` and fit into `max_bytes`. The
+ * result is empty unless `offset` is in memory. */
+struct log_extent log_measure(const struct log *log, int64_t offset, int64_t below,
+                              uint64_t max_bytes);
+
 /* Suppresses `done`. Harmless if no read is in progress. */
 void log_read_cancel(struct log_read *read);
 
@@ -192,6 +202,11 @@ void log_find_cancel(struct log_find *find);
  * is not committed, and at most `high_watermark`. */
 int64_t log_last_stable_offset(struct log *log, int64_t high_watermark);
 
+/* Returns the end of the batches whose outcome is known: the last stable offset, or a lower offset
+ * during a search (see log_knows_aborted()). The result limits reads. It is never reported to a
+ * client, which would take it for the end of the partition. */
+int64_t log_decided_end(struct log *log, int64_t high_watermark);
+
 /* Returns the first offset of the oldest transaction that has no marker, or INT64_MAX. The offset
  * may be below the log's start. */
 int64_t log_first_open_txn(struct log *log);
@@ -218,12 +233,18 @@ struct aborted_txn *log_aborted(const struct log *log, int64_t from, int64_t to,
 uint32_t log_aborted_forgotten(const struct log *log);
 
 /* Returns true if log_aborted() is complete for these batches, which were read from `offset` on.
- * Otherwise starts a search of the log: the last stable offset stays below the batches until the
+ * Otherwise starts a search of the log: log_decided_end() stays below the batches until the
  * search ends and `moved` is called. */
 bool log_knows_aborted(struct log *log, int64_t offset, const struct chain *batches);
 
-/* Returns true during that search, when the last stable offset may be lower than before. */
+/* Returns true until that search has succeeded. */
 bool log_is_searching_txns(const struct log *log);
+
+/* Starts that search again if an error has ended it, unless the log is damaged. */
+void log_resume_txn_search(struct log *log);
+
+/* Returns true if the index of aborted transactions did not match the checkpoint at the start. */
+bool log_txn_index_was_rejected(const struct log *log);
 
 /* ---- leader epochs (KIP-101, KIP-279) ---------------------------------------------------------*/
 

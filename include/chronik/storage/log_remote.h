@@ -68,14 +68,15 @@ uint64_t log_bytes_from(const struct log *log, int64_t offset);
 int64_t log_last_segment_base(const struct log *log);
 int64_t log_first_segment_end(const struct log *log);
 
-/* Limits of retention; -1: none. Only segments that end at or below `below` expire. */
+/* Limits of retention; -1: none. The segments that end at or below `from` count as deleted, and
+ * only segments that end at or below `below` expire. */
 struct log_limits {
-    int64_t now_ms, ms, bytes, below;
+    int64_t now_ms, ms, bytes, from, below;
     bool is_local; /* the records stay in the remote tier */
 };
 
 /* Returns the offset after the committed segments that are beyond the limits; at least the local
- * start. */
+ * start and `from`. */
 int64_t log_expired_end(const struct log *log, const struct log_limits *limits);
 
 /* Removes the segments that are beyond the limits from the disk, and keeps their producers. Returns

@@ -202,8 +202,12 @@ int store_set_stamp(struct store *store, const char *text, const char *inventory
 /* The log of a partition, or NULL. */
 struct log *store_find(const struct store *store, const struct uuid *topic_id, int32_t partition);
 
+/* Returns the log whose directory a log of that partition would take, because the topics' names
+ * differ only by case and the file system ignores case; or NULL. */
+const struct log *store_find_twin(const struct store *store, struct text topic, int32_t partition);
+
 /* Creates an empty log, which must not exist. The creation is journalled before the first append;
- * directory and files follow lazily. Returns NULL if the store is offline. */
+ * directory and files follow lazily. Returns NULL if the store is offline, or has a twin. */
 struct log *store_create(struct store *store, const struct uuid *topic_id, struct text topic,
                          int32_t partition, const struct log_config *config);
 

@@ -20,23 +20,38 @@ enum stray_kind {
 /* What a directory's note says about its grace period (grace.h). */
 struct stray_terms {
     enum stray_kind kind;
-    int64_t since_ms; /* wall clock time at which the grace period began; 0: it has none */
-    int64_t delay_ms; /* the topic's own file.delete.delay.ms; -1: not set */
+    int64_t since_ms;  /* wall clock time at which the grace period began; 0: it has none */
+    int64_t delay_ms;  /* the topic's own file.delete.delay.ms; -1: not set */
+    bool counts_files; /* a new note of STRAY_KIND_DELETED gets the number of segment files */
 };
+
+/* A restore's claim on a directory. The policy (grace.h) decides how long the claim lasts. */
+struct stray_hold {
+    struct uuid target; /* the topic that gets the copy; zero: no topic is recorded */
+    int64_t renewed_ms; /* wall clock time of the restore's last sign of life; 0: no hold */
+};
+
+enum { STRAY_HOLDS = 4 };
 
 struct stray_dir {
     struct stray_terms terms;
     char *path;
     char *topic;
-    char *why;            /* it was kept */
-    struct uuid topic_id; /* zero: unknown */
+    char *why;                /* it was kept */
+    struct uuid topic_id;     /* zero: unknown */
+    struct stray_hold *holds; /* STRAY_HOLDS items; NULL: no restore has held the directory */
     int32_t partition;
-    int32_t last_epoch;    /* -1: unknown */
-    int64_t start, end;    /* offsets [start, end) */
-    int64_t committed;     /* the records below it may have been committed; 0: not recorded */
-    uint64_t bytes;        /* of its segments */
-    uint64_t own_bytes;    /* of those segments that no log shares, which a removal frees */
-    int64_t compared;      /* private: a comparison has found nothing to trim up to here */
+    int32_t last_epoch;  /* -1: unknown */
+    int64_t start, end;  /* offsets [start, end) */
+    int64_t committed;   /* the records below it may have been committed; 0: not recorded */
+    uint64_t bytes;      /* of its segments */
+    uint64_t own_bytes;  /* of those segments that no log shares, which a removal frees */
+    int64_t n_files;     /* of segments, according to the note; 0: not recorded */
+    bool lacks_files;    /* fewer were found; see stray_dirs_check_files() */
+    int64_t files_start; /* private: the offset from which `n_files` counts */
+    int64_t limit;       /* private: the batches from here on belong to the live log; 0: none do */
+    uint64_t file_bytes; /* private: like `bytes`, but with those batches */
+    int64_t compared;    /* private: a comparison has found nothing to trim up to here */
     uint64_t wanted_bytes; /* private: the space for which a trim waits */
 };
 
@@ -49,6 +64,10 @@ const struct stray_dir *stray_dirs_find(const struct store *store, struct text p
 
 /* Scans the store's directory again, since operators may add and remove strays by hand. */
 void stray_dirs_scan(struct store *store);
+
+/* Like stray_dirs_scan(), which counts the files of a directory only once, but also updates
+ * `lacks_files` for the logs of that topic. */
+void stray_dirs_check_files(struct store *store, const struct uuid *topic_id);
 
 /* Returns false while a scan is pending, or a log is becoming a stray. */
 bool stray_dirs_are_settled(const struct store *store);
@@ -63,6 +82,7 @@ struct stray_read {
     struct buf batches; /* out: valid, and adjacent in the file; empty at the end. To be released */
     bool has_skipped;   /* out: unreadable bytes lie before them */
     bool may_follow_gap; /* out: so does the torn end of a file, or a missing object */
+    bool lacks_files;    /* out: as in struct stray_dir, at the time of the read */
     /* out: the read has passed the end of a file, and the batches so far end below this offset, at
      * which the next file should begin. 0: no such place was passed. For kept records, the caller
      * has to check where the batches end. */
@@ -73,6 +93,11 @@ struct stray_read {
  * offline, or still writes to the directory. A drop is durable when `done` gets 0. */
 int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stray_read *read);
 int stray_dir_drop(struct store *store, const struct stray_dir *dir,
+                   void (*done)(void *arg, int error), void *arg);
+
+/* Replaces the directory's STRAY_HOLDS holds durably. Returns like stray_dir_drop(), or -EAGAIN
+ * while the store scans or removes directories. */
+int stray_dir_hold(struct store *store, const struct stray_dir *dir, const struct stray_hold *holds,
                    void (*done)(void *arg, int error), void *arg);
 
 #endif

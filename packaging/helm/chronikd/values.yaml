@@ -79,7 +79,7 @@ registry:
   enabled: false
 
 # The shared web console, on port 8080 of the service NAME-console. The manual's page is
-# docs/operate/shared-console.md.
+# docs/operate/console.md#sharing-the-console.
 console:
   enabled: false
   authority: "" # by --set-file: /var/lib/chronikd/authority.pem of a node

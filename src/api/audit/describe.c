@@ -329,6 +329,21 @@ static void audit_repair_partition(struct audit_report *r, const void *body, con
 }
 
 /* A copy takes many requests, of which the first and the last are recorded. */
+static void audit_restore_records(struct audit_report *r, const struct alter_stray_request *in,
+                                  const struct alter_stray_response *out)
+{
+    r->action = "restore_records";
+    if (out->error != KAFKA_NONE) {
+        audit_item(r, "topic", in->topic, out->error);
+    }
+    for (int32_t i = 0; i < out->n_results; i++) {
+        audit_item(r, "topic", in->topic, out->results[i].error);
+        audit_number(r, "partition", in->spans[i].partition);
+        audit_number(r, "offset", out->results[i].start);
+        audit_number(r, "previous", in->spans[i].end);
+    }
+}
+
 static void audit_alter_stray(struct audit_report *r, const void *body, const void *reply)
 {
     const struct alter_stray_request *in = body;
@@ -340,6 +355,10 @@ static void audit_alter_stray(struct audit_report *r, const void *body, const vo
         [STRAY_COMMIT] = "restore_offsets",   [STRAY_DROP_RESET] = "drop_kept_offsets",
         [STRAY_CONCLUDE] = "salvage_stray",
     };
+    if (in->action == STRAY_SHOW) {
+        audit_restore_records(r, in, out);
+        return;
+    }
     bool copies =
         in->action == STRAY_COPY || in->action == STRAY_SALVAGE || in->action == STRAY_CONCLUDE;
     bool is_first =
@@ -765,7 +784,8 @@ int audit_classify(const struct audit_row *row, const struct request *request)
     if (row->wire == &wire_offset_commit || /* see audit_note_commit() */
         (row->wire == &wire_leave_group && !audit_removes_members(request)) ||
         (row->wire == &wire_repair_partition && !repair->gives_up) ||
-        (row->wire == &wire_alter_stray && stray->action == STRAY_COMPARE) ||
+        (row->wire == &wire_alter_stray &&
+         (stray->action == STRAY_COMPARE || stray->action == STRAY_PEEK)) ||
         audit_only_validates(request)) {
         return -1;
     }

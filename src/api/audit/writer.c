@@ -59,21 +59,27 @@ static void audit_wait_end(struct audit_wait *wait, bool is_committed)
     done(wait, is_committed);
 }
 
-static void audit_wait_timed_out(struct timer *timer)
+static void audit_wait_tick(struct timer *timer)
 {
-    audit_wait_end(container_of(timer, struct audit_wait, timeout), false);
+    struct audit_wait *wait = container_of(timer, struct audit_wait, timeout);
+    if (--wait->left_s > 0) {
+        timer_set_in(timer, NS_PER_S);
+    } else {
+        audit_wait_end(wait, false);
+    }
 }
 
 void audit_wait(struct api *api, struct audit_wait *wait, unsigned timeout_s,
                 void (*done)(struct audit_wait *wait, bool is_committed))
 {
     struct audit_writer *audit = &api->audit;
-    check(audit->queue.len > 0);
+    check(audit->queue.len > 0 && timeout_s > 0);
     wait->done = done;
+    wait->left_s = timeout_s;
     wait->end = audit->committed_len + audit->queue.len;
     list_push_back(&audit->waits, &wait->link);
-    timer_init(&wait->timeout, api->loop, audit_wait_timed_out);
-    timer_set_in(&wait->timeout, timeout_s * NS_PER_S);
+    timer_init(&wait->timeout, api->loop, audit_wait_tick);
+    timer_set_in(&wait->timeout, NS_PER_S);
 }
 
 /* ---- the queue --------------------------------------------------------------------------------*/

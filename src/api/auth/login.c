@@ -5,7 +5,9 @@
 
 void login_init(struct login *login, const struct login_rules *rules)
 {
-    *login = (struct login){ .rules = rules, .state = rules != NULL ? LOGIN_NEW : LOGIN_DONE };
+    *login = (struct login){ .rules = rules,
+                             .state = rules != NULL ? LOGIN_NEW : LOGIN_DONE,
+                             .library = library_find(-1, TEXT_NULL, TEXT_NULL) };
 }
 
 void login_release(struct login *login)

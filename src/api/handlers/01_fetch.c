@@ -33,6 +33,7 @@ struct fetch_state {
     int32_t topic, partition;
     bool forgets;
     bool lacks_memory;
+    bool reroutes; /* the fetch is refused, so that the client leaves a silent node */
 
     /* The reply. */
     const struct fetch_entry *previous;
@@ -123,7 +124,7 @@ static struct fetch_session *continued_session(struct request *request, enum kaf
 {
     const struct fetch_request *in = request->body;
     struct fetch_session *session = session_cache_find(&request->api->sessions, in->session_id);
-    if (session == NULL || request->api->replicas->may_be_replaced) { /* see send_away.h */
+    if (session == NULL || send_away_is_on(request->api)) { /* see send_away.h */
         *ret_error = KAFKA_FETCH_SESSION_ID_NOT_FOUND;
         return NULL;
     }
@@ -228,6 +229,7 @@ static enum kafka_error fetch_request_admits_still(const struct request *request
 static void fetch_request_fill_partition(struct request *request, struct fetch_entry *entry,
                                          struct fetch_response_partition *out)
 {
+    const struct fetch_state *state = request->state;
     const struct partition *p = entry->watch.partition;
 
     out->partition_index = entry->index;
@@ -245,7 +247,8 @@ static void fetch_request_fill_partition(struct request *request, struct fetch_e
         return;
     }
     if (entry->error != KAFKA_NONE) {
-        if (entry->error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
+        /* A client that is told the leader of this partition asks for no other leader. */
+        if ((entry->error == KAFKA_NOT_LEADER_OR_FOLLOWER && !state->reroutes) ||
             entry->error == KAFKA_FENCED_LEADER_EPOCH) {
             fetch_request_fill_leader(request, entry, out);
         }
@@ -259,8 +262,8 @@ static void fetch_request_fill_partition(struct request *request, struct fetch_e
         return;
     }
     out->high_watermark = entry->told_high_watermark = p->high_watermark;
-    out->last_stable_offset = entry->told_stable_end = partition_visible_end(p, true);
-    out->log_start_offset = entry->told_log_start = log_start_offset(p->log);
+    out->last_stable_offset = entry->told_stable_end = partition_stable_offset(p);
+    out->log_start_offset = entry->told_log_start = log_visible_start(p->log);
     out->preferred_read_replica = entry->preferred;
     if (entry->diverging_epoch >= 0) {
         out->diverging_epoch.epoch = entry->diverging_epoch;
@@ -380,13 +383,19 @@ static void fetch_request_read(struct request *request)
         return;
     }
     if (in->session_epoch == EPOCH_INITIAL && session->entries.n > 0 &&
-        !request->api->replicas->may_be_replaced) {
+        !send_away_is_on(request->api)) {
         session_cache_add(session->cache, session);
     }
     state->fetch.wait_ns = fetch_request_wait_ns(request, session);
     state->fetch.claim = connection_claim(request);
-    if (request->api->replicas->may_be_replaced) {
+    if (send_away_is_on(request->api)) {
         send_away_limit_fetch(request, &state->fetch);
+    } else if (request->api->reroute.n_nodes > 0 && session->entries.n > 0 &&
+               reroute_request(request, REROUTE_FETCH_ARRIVES) == REROUTE_REFUSE) {
+        state->reroutes = state->fetch.is_refused = true;
+        map_each (node, &session->entries) {
+            session_mark_dirty(container_of(node, struct fetch_entry, node));
+        }
     }
     request->cancel = fetch_request_cancel;
     fetch_start(&state->fetch);

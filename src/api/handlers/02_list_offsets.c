@@ -110,29 +110,35 @@ static void list_offsets_answer(struct list_state *state, struct partition *p, i
                                 struct list_offsets_response_partition *out)
 {
     const struct image_remote *range = remote_range(p->remote);
+    if (timestamp != LATEST && hidden_may_be_outdated(p)) {
+        out->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+        return;
+    }
     switch (timestamp) {
     case LATEST:
         if (!partition_offsets_available(p, list_offsets_wants_committed(state))) {
             out->error = (int16_t)not_available(state);
             return;
         }
-        out->offset = partition_visible_end(p, list_offsets_wants_committed(state));
+        out->offset =
+            list_offsets_wants_committed(state) ? partition_stable_offset(p) : p->high_watermark;
         out->leader_epoch = p->leader_epoch;
         return;
     case EARLIEST:
     case LOCAL:
-        out->offset = timestamp == LOCAL ? log_local_start(p->log) : log_start_offset(p->log);
+        out->offset =
+            max_i64(timestamp == LOCAL ? log_local_start(p->log) : 0, log_visible_start(p->log));
         out->leader_epoch = log_epoch_at(p->log, out->offset);
         return;
     case TIERED:
-        if (range != NULL && range->end > log_start_offset(p->log)) {
+        if (range != NULL && range->end > log_visible_start(p->log)) {
             out->offset = range->end - 1;
             out->leader_epoch = range->last_epoch;
         }
         return;
     case PENDING:
         if (p->topic->config.tiering.enabled) {
-            out->offset = max_i64(range != NULL ? range->end : 0, log_start_offset(p->log));
+            out->offset = max_i64(range != NULL ? range->end : 0, log_visible_start(p->log));
             out->leader_epoch = log_epoch_at(p->log, out->offset);
         }
         return;
@@ -163,7 +169,8 @@ static void list_offsets_answer_boundaries(struct list_state *state, struct part
     int32_t n = 0, n_max = (int32_t)min_i64(in->max_num_offsets, n_left);
     int64_t *offsets = request_alloc(request, (size_t)n_max, sizeof *offsets);
     while (n_left > 0 && n < n_max) {
-        int64_t offset = min_i64(log_boundary(p->log, --n_left), partition_visible_end(p, false));
+        int64_t offset = max_i64(log_boundary(p->log, --n_left), log_visible_start(p->log));
+        offset = min_i64(offset, partition_visible_end(p, false));
         if (n == 0 || offset < offsets[n - 1]) {
             offsets[n++] = offset;
         }
@@ -187,7 +194,7 @@ static void list_offsets_handle_partition(struct list_state *state, struct text 
         error = refused;
     } else if (!version_has_timestamp(in->timestamp, state->request->header.api_version)) {
         error = KAFKA_UNSUPPORTED_VERSION;
-    } else if (p != NULL && p->replicas->is_outdated) {
+    } else if (p != NULL && !replicas_serve(p->replicas, SERVES_READS)) {
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     } else if (p != NULL) {
         error = request->replica_id == DEBUGGING_CONSUMER

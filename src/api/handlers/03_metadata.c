@@ -12,7 +12,8 @@
  * of a requested partition has just broken or become silent, it waits up to a second for the
  * election.
  *
- * A node that may have been replaced sends its clients away (chronik/api/send_away.h).
+ * A node that may have been replaced sends its clients away (chronik/api/send_away.h). The entry of
+ * a silent node depends on the client (chronik/api/reroute.h).
  *
  * A request for all topics omits those that the client may not describe. A named one gets
  * TOPIC_AUTHORIZATION_FAILED, whether it exists or not.
@@ -59,21 +60,29 @@ static bool metadata_hides(const struct request *request, const struct image_bro
 /* Includes brokers that have just left (api_is_listed()). */
 static void metadata_fill_brokers(struct request *request)
 {
+    const struct metadata_request *in = request->body;
     struct metadata_response *out = request->reply;
     const struct image *image = meta_image(request->api->meta);
+    const struct reroute *reroute = &request->api->reroute;
+    enum reroute_answer answer = reroute_request(
+        request, in->n_topics > 0 ? REROUTE_TOPICS_ARE_LISTED : REROUTE_CLUSTER_IS_LISTED);
+    struct api_node alias;
+    bool has_alias = answer == REROUTE_ALIAS && reroute_find_alias(request, &alias);
     size_t n = image_broker_count(image);
 
     out->brokers = request_items(request, n, metadata_response_broker);
     for (size_t i = 0; i < n; i++) {
         const struct image_broker *broker = image_broker_at(image, i);
         const struct image_endpoint *at = api_endpoint(request->api, broker, request->listener);
-        if (at == NULL || !api_is_listed(request->api, broker) || metadata_hides(request, broker)) {
+        bool is_silent = image_has(reroute->nodes, (unsigned)reroute->n_nodes, broker->id);
+        if (at == NULL || !api_is_listed(request->api, broker) || metadata_hides(request, broker) ||
+            (is_silent && answer == REROUTE_OMIT)) {
             continue;
         }
         struct metadata_response_broker *b = &out->brokers[out->n_brokers++];
         b->node_id = broker->id;
-        b->host = request_text(request, at->host);
-        b->port = at->port;
+        b->host = is_silent && has_alias ? alias.host : request_text(request, at->host);
+        b->port = is_silent && has_alias ? alias.port : at->port;
         b->rack = request_text(request, broker->rack);
     }
     out->cluster_id = request_text(request, image_cluster_id(image));
@@ -296,6 +305,9 @@ static void metadata_end(struct request *request)
         return;
     }
     metadata_fill_brokers(request);
+    if (in->n_topics > 0) {
+        reroute_note_refresh(request);
+    }
     if (in->include_cluster_authorized_operations) {
         out->cluster_authorized_operations =
             authorized_operations(request, ACL_CLUSTER, text_of(ACL_CLUSTER_NAME));

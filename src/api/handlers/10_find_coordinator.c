@@ -51,7 +51,7 @@ static enum kafka_error coordinator_find(const struct request *request, enum coo
     const struct image_endpoint *endpoint =
         broker != NULL && !broker->fenced ? api_endpoint(request->api, broker, request->listener)
                                           : NULL;
-    if (endpoint == NULL || (leader == api->node_id && api->replicas->may_be_replaced)) {
+    if (endpoint == NULL || (leader == api->node_id && send_away_is_on(api))) {
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     *ret_node = leader;

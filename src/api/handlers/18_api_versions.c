@@ -107,38 +107,15 @@ static bool valid_software_name(struct text t)
     return t.len > 0;
 }
 
-/* Bindings and applications give librdkafka their own names, so it is known only by exclusion. It
- * begins every connection with ApiVersions, and has never used the versions 1 and 2. */
-static enum client_family api_versions_family(const struct request *request)
-{
-    static const struct {
-        const char *name;
-        enum client_family family;
-    } LIBRARIES[] = {
-        { "apache-kafka-java", FAMILY_ORDERLY },  { "chronikctl", FAMILY_ORDERLY },
-        { "kafka-python", FAMILY_ORDERLY },       { "kgo", FAMILY_ORDERLY },
-        { "platformatic-kafka", FAMILY_FRAGILE }, { "sarama", FAMILY_FRAGILE },
-    };
-    const struct api_versions_request *in = request->body;
-    if (request->header.api_version < 3) {
-        return request->header.api_version == 0 ? FAMILY_CUMULATIVE : FAMILY_FRAGILE;
-    }
-    for (size_t i = 0; i < countof(LIBRARIES); i++) {
-        if (text_is(in->client_software_name, LIBRARIES[i].name)) {
-            return LIBRARIES[i].family;
-        }
-    }
-    return FAMILY_CUMULATIVE;
-}
-
-/* Records the client's software, for client metrics subscriptions and the rule for sequences. */
+/* Records the client's software, for client metrics subscriptions and the table of libraries. */
 static void note_software(struct request *request)
 {
     const struct api_versions_request *in = request->body;
     if (request->login == NULL) {
         return;
     }
-    request->login->family = api_versions_family(request);
+    request->login->library = library_find(request->header.api_version, in->client_software_name,
+                                           in->client_software_version);
     if (request->header.api_version >= 3) {
         enum { SHOWN = 100 };
         free(request->login->software);

@@ -182,7 +182,7 @@ static bool create_topics_reads_others(const struct create_topics_request_topic 
     for (int32_t i = 0; i < topic->n_configs; i++) {
         if (text_is(topic->configs[i].name, MOUNT_CONFIG) ||
             (text_is(topic->configs[i].name, UNDELETE_CONFIG) &&
-             !text_is(topic->configs[i].value, "true"))) {
+             !text_is(topic->configs[i].value, UNDELETE_LOGS))) {
             return true;
         }
     }
@@ -201,12 +201,6 @@ static bool create_topics_displaces(const struct create_topics_request_topic *to
     return false;
 }
 
-static bool create_topics_owns(struct request *request, struct text name)
-{
-    return permits(request, ACL_TOPIC, name, ACL_READ) &&
-           permits(request, ACL_TOPIC, name, ACL_DELETE);
-}
-
 /* Returns true for the restore of a deleted topic that the client may read and delete, which needs
  * no right on the cluster. The cluster's topic policy does not judge a restore, so this restore
  * must keep the replication factor, and also the name if the policy restricts names. */
@@ -216,13 +210,18 @@ static bool create_topics_restores_own(struct request *request,
     const struct image *image = meta_image(request->api->meta);
     const struct config_layers config = api_config(request->api);
     struct uuid id;
-    if (image_level(image) < LEVEL_OF_UNDOING || topic->n_configs != 1 ||
-        !text_is(topic->configs->name, UNDELETE_CONFIG) ||
+    if (topic->n_configs != 1 || !text_is(topic->configs->name, UNDELETE_CONFIG)) {
+        return false;
+    }
+    if (text_is(topic->configs->value, "true")) {
+        return permits_kept(request, ACL_TOPIC, topic->name);
+    }
+    if (image_level(image) < LEVEL_OF_UNDOING ||
         !uuid_parse(text_head(topic->configs->value, UUID_TEXT_LEN), &id)) {
         return false;
     }
     const struct image_topic *deleted = image_kept_topic(image, &id);
-    bool is_own = deleted != NULL && create_topics_owns(request, text_of(deleted->name)) &&
+    bool is_own = deleted != NULL && permits_kept(request, ACL_TOPIC, text_of(deleted->name)) &&
                   topic->replication_factor == -1 &&
                   (text_is(topic->name, deleted->name) ||
                    config_text(&config, SETTING_CHRONIK_TOPIC_POLICY_NAME_PATTERN).len == 0);
@@ -231,18 +230,19 @@ static bool create_topics_restores_own(struct request *request,
     }
     return is_own &&
            (!create_topics_displaces(topic) ||
-            (create_topics_owns(request, topic->name) &&
+            (permits_kept(request, ACL_TOPIC, topic->name) &&
              permits(request, ACL_TOPIC,
                      kept_free_displaced_name(image, &request->arena, topic->name), ACL_CREATE)));
 }
 
-/* Returns true for the topic of `chronikctl stray restore`, which has to fit the stray logs. */
+/* Returns true for an administrator's restore of logs, whose topic has to fit those logs. */
 static bool create_topics_restores_strays(struct request *request,
                                           const struct create_topics_request_topic *topic)
 {
     for (int32_t i = 0; i < topic->n_configs; i++) {
-        if (text_is(topic->configs[i].name, STRAY_GATE_CONFIG) &&
-            stray_gate_is_closed(topic->configs[i].value)) {
+        const struct create_topics_request_config *config = &topic->configs[i];
+        if ((text_is(config->name, UNDELETE_CONFIG) && text_is(config->value, UNDELETE_LOGS)) ||
+            (text_is(config->name, STRAY_GATE_CONFIG) && stray_gate_is_closed(config->value))) {
             return permits_cluster(request, ACL_ALTER);
         }
     }

@@ -3,10 +3,11 @@
  * An offset of -1 means the high watermark. Any other negative offset, or one above the high
  * watermark, gets OFFSET_OUT_OF_RANGE; one below the log start changes nothing. A topic that is
  * only compacted gets POLICY_VIOLATION, an internal topic INVALID_TOPIC_EXCEPTION, as in Apache
- * Kafka. The response is sent when every new log start is durable on all in-sync replicas, and
- * there are at least min.insync.replicas of them, so that no later leader brings the records back.
- * On timeout, unfinished partitions get REQUEST_TIMED_OUT, but their deletion continues. The
- * records get a grace period, except in the repartition topics of Kafka Streams. */
+ * Kafka. The response is sent when no later leader brings the records back: the metadata hides them
+ * (chronik/replica/hidden.h), or the new log start is durable on all in-sync replicas, and there
+ * are at least min.insync.replicas of them. On timeout, unfinished partitions get
+ * REQUEST_TIMED_OUT, but their deletion continues. The records get a grace period, except in the
+ * repartition topics of Kafka Streams. */
 #include "handlers.h"
 
 #include "api/audit/internal.h"
@@ -21,6 +22,7 @@ struct trim {
     struct partition_watch watch;
     struct trims *all;
     int64_t offset;
+    int32_t leader_epoch;
     bool waits;
     struct delete_records_response_partition *reply;
 };
@@ -38,7 +40,7 @@ static void delete_records_end(struct trim *trim, enum kafka_error error)
     trim->waits = false;
     trim->reply->error = (int16_t)error;
     if (error == KAFKA_NONE) {
-        trim->reply->low_watermark = trim->watch.partition->low_watermark;
+        trim->reply->low_watermark = partition_deleted_end(trim->watch.partition);
     }
     partition_watch_stop(&trim->watch);
 }
@@ -55,7 +57,11 @@ static void delete_records_check(struct loop_task *task)
         const struct partition *p = trim->watch.partition;
         enum kafka_error error =
             p != NULL ? partition_check_leader(p, -1) : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        if (error != KAFKA_NONE || p->low_watermark >= trim->offset) {
+        if (error == KAFKA_NONE && p->leader_epoch != trim->leader_epoch &&
+            log_visible_start(p->log) < trim->offset) {
+            error = KAFKA_NOT_LEADER_OR_FOLLOWER; /* the trim may have ended with its epoch */
+        }
+        if (error != KAFKA_NONE || partition_deleted_end(p) >= trim->offset) {
             delete_records_end(trim, error);
         }
         waits = waits || trim->waits;
@@ -111,10 +117,11 @@ static enum kafka_error start_trim(struct trim *trim, const struct topic_replica
         return error;
     }
     struct partition *p = api_partition(topic, trim->reply->partition_index, &error);
-    if (p != NULL) {
-        error = replicas_hold_lease(p->replicas) ? partition_check_leader(p, -1)
-                                                 : KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (p == NULL) {
+        return error;
     }
+    error = replicas_hold_lease(p->replicas) ? partition_check_leader(p, -1)
+                                             : KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (error == KAFKA_NONE) {
         error = delete_records_check_offset(topic, p, requested, &trim->offset);
     }
@@ -126,6 +133,7 @@ static enum kafka_error start_trim(struct trim *trim, const struct topic_replica
         return KAFKA_KAFKA_STORAGE_ERROR;
     }
     trim->waits = true;
+    trim->leader_epoch = p->leader_epoch;
     trim->watch.changed = delete_records_changed;
     partition_watch_start(p, &trim->watch);
     return KAFKA_NONE;

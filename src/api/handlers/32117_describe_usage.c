@@ -24,7 +24,7 @@ static enum kafka_error usage_describe(struct request *request,
     }
     const struct share_key key = { asked->group, topic->id, asked->partition };
     int64_t counts[SHARE_COUNTS];
-    to->size = (int64_t)log_size(p->log);
+    to->size = (int64_t)log_visible_size(p->log);
     if (asked->group.data != NULL && share_count(request->api->coord, &key, counts)) {
         to->records = request_items(request, 1, describe_usage_response_counts);
         *to->records = (struct describe_usage_response_counts){

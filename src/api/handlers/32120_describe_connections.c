@@ -66,6 +66,10 @@ static struct describe_connections_response_connection connection_describe(struc
     };
     row.topics_written = connection_topic_names(request, &c->written, &row.n_topics_written);
     row.topics_read = connection_topic_names(request, &c->read, &row.n_topics_read);
+    const struct topic_set refusing = { .ids = &c->last_error_topic, .n = 1 };
+    int32_t n_refusing;
+    const struct text *names = connection_topic_names(request, &refusing, &n_refusing);
+    row.last_error_topic = n_refusing > 0 ? names[0] : text_of("");
     return row;
 }
 

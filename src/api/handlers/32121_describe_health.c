@@ -144,6 +144,12 @@ static void health_list_transactions(struct request *request)
     api_while(request, in->lists_open ? health_list_open : health_list_live, request_reply);
 }
 
+/* Returns the bytes of the visible segments that a log start of `offset` would remove. */
+static int64_t health_size_below(const struct log *log, int64_t offset)
+{
+    return max_i64((int64_t)log_size_below(log, offset) - (int64_t)log_hidden_size(log), 0);
+}
+
 /* The manifest may not be in memory, so a tiered partition's records count as equally large. */
 static void health_measure_expiry(const struct partition *p,
                                   const struct describe_health_request_replica *asked,
@@ -153,16 +159,18 @@ static void health_measure_expiry(const struct partition *p,
     const struct log_limits limits = { .now_ms = loop_wall_ms(p->replicas->loop),
                                        .ms = asked->retention_ms,
                                        .bytes = asked->retention_bytes,
+                                       .from = log_visible_start(p->log),
                                        .below = INT64_MAX };
-    int64_t start = log_start_offset(p->log), n = p->high_watermark - start;
+    int64_t start = limits.from, n = max_i64(p->high_watermark - start, 0);
     copy->is_estimate = range != NULL && start < log_local_start(p->log);
     if (!copy->is_estimate) {
         int64_t end = log_expired_end(p->log, &limits);
         copy->expired_records = end - start;
-        copy->expired_bytes = (int64_t)log_size_below(p->log, end);
+        copy->expired_bytes = health_size_below(p->log, end);
         return;
     }
     double bytes = (double)range->bytes + (double)log_bytes_from(p->log, range->end);
+    bytes *= (double)n / (double)max_i64(p->high_watermark - log_start_offset(p->log), 1);
     double excess = limits.bytes >= 0 && bytes > 0 ? 1 - (double)limits.bytes / bytes : 0;
     int64_t by_size = excess > 0 ? (int64_t)(excess * (double)n) : 0;
     copy->expired_records =
@@ -207,7 +215,7 @@ static bool health_list_copy(struct request *request)
         copy->end = log_end(p->log);
         copy->epoch = log_last_epoch(p->log);
         if (asked->trim_before >= 0) {
-            copy->trimmed_bytes = (int64_t)log_size_below(p->log, asked->trim_before);
+            copy->trimmed_bytes = health_size_below(p->log, asked->trim_before);
         }
         if (asked->expires) {
             health_measure_expiry(p, asked, copy);

@@ -1,16 +1,20 @@
 /* DescribeStrays (key 32123, private): a page of the stray logs in one log directory, of the
- * deleted topics, of the kept records in the bucket, or of the kept offsets of this node's groups.
+ * deleted topics, of the hidden records and the kept records in the bucket, or of the kept offsets
+ * of this node's groups. hidden_records.c has the pages for the plan of an undo.
  *
  * The response comes from memory. The client waits for a scan by repeating the request, so a disk
  * that hangs holds nothing here. A confined request needs no right on the cluster. It starts no
  * scan, and learns no name that the client may not describe. */
 #include "handlers.h"
+#include "hidden_records.h"
 
 #include <chronik/coord/kept_resets.h>
 #include <chronik/meta/bucket_record.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/hidden.h>
 #include <chronik/meta/kept.h>
 #include <chronik/meta/stray_restore.h>
+#include <chronik/replica/hidden.h>
 #include <chronik/replica/kept_range.h>
 #include <chronik/storage/grace.h>
 #include <chronik/wire/api.h>
@@ -28,6 +32,14 @@ static int64_t describe_left_ms(const struct request *request, int64_t ends_ms)
 static int64_t describe_age_ms(const struct request *request, int64_t since_ms)
 {
     return since_ms > 0 ? max_i64(loop_wall_ms(request->api->loop) - since_ms, 0) : -1;
+}
+
+/* `holder` may be NULL. */
+static struct text describe_holder(struct request *request, const struct image_topic *holder)
+{
+    bool is_named =
+        holder != NULL && permits(request, ACL_TOPIC, text_of(holder->name), ACL_DESCRIBE);
+    return request_text(request, is_named ? holder->name : "");
 }
 
 /* ---- deleted topics ---------------------------------------------------------------------------*/
@@ -81,8 +93,10 @@ static void describe_deleted_topic(struct request *request, const struct image_t
     };
     if (is_in_bucket) {
         struct config_layers config = api_config(request->api);
-        to->left_ms = max_i64(
-            config_number(&config, SETTING_CHRONIK_REMOTE_UNDELETE_MS) - max_i64(to->age_ms, 0), 0);
+        bool is_last_copy = image_kept_awaits_refill(meta_image(request->api->meta), deleted);
+        int64_t passed_ms = is_last_copy ? 0 : max_i64(to->age_ms, 0);
+        to->left_ms =
+            max_i64(config_number(&config, SETTING_CHRONIK_REMOTE_UNDELETE_MS) - passed_ms, 0);
     }
     to->partitions =
         request_items(request, (size_t)to->n_partitions, describe_strays_response_partition);
@@ -102,10 +116,15 @@ static void describe_deleted_topics(struct request *request)
     const struct image *image = meta_image(request->api->meta);
     out->restores_topics = image_level(image) >= LEVEL_OF_RECOVERY;
     out->keeps_changes = image_level(image) >= LEVEL_OF_UNDOING;
+    out->checks_restores = image_level(image) >= LEVEL_OF_CHECKED_RESTORES;
     out->keeps_objects = !in->is_confined && bucket_record_of(image).keeps_strays;
+    out->hides_records = image_level(image) >= LEVEL_OF_HIDING;
     out->topics = request_items(request, STRAYS_PAGE, describe_strays_response_topic);
     out->directory = -1;
     if (!uuid_is_zero(&in->topic_id)) {
+        const struct image_topic *live = image_topic_by_id(image, &in->topic_id);
+        out->is_target = live != NULL && restore_is_from_logs(&live->restored_from) &&
+                         permits(request, ACL_TOPIC, text_of(live->name), ACL_DESCRIBE);
         describe_deleted_topic(request, image_kept_topic(image, &in->topic_id), true);
         return;
     }
@@ -116,7 +135,62 @@ static void describe_deleted_topics(struct request *request)
     out->directory = end < n ? (int32_t)end : -1;
 }
 
-/* ---- records in the bucket --------------------------------------------------------------------*/
+/* ---- records that the metadata describes ------------------------------------------------------*/
+
+static bool describe_has_hidden(const struct image_partition *state)
+{
+    return image_hidden_of(state)->n_steps > 0;
+}
+
+/* A node without a working replica knows only the metadata, which has no sizes. */
+static void describe_hidden(struct request *request, const struct image_topic *topic, int32_t index)
+{
+    struct describe_strays_response *out = request->reply;
+    const struct image_partition *state = &topic->partitions[index];
+    if (!describe_has_hidden(state) ||
+        !permits(request, ACL_TOPIC, text_of(topic->name), ACL_DESCRIBE)) {
+        return;
+    }
+    const struct image_hidden *hidden = image_hidden_of(state);
+    struct hidden_records records = { .start = hidden->released,
+                                      .end = hidden_end(hidden),
+                                      .bytes = 1,
+                                      .since_ms = hidden->since_ms[hidden->n_steps - 1],
+                                      .ends_ms = kept_range_ends_ms(request->api->replicas,
+                                                                    hidden->since_ms[0]) };
+    struct partition *p = replicas_partition(request->api->replicas, &topic->id, index);
+    if (p != NULL && p->role == PARTITION_LEADER && !hidden_find(p, &records)) {
+        return;
+    }
+    struct hidden_records own;
+    if (p != NULL && p->role != PARTITION_LEADER && hidden_find(p, &own)) {
+        own.start = records.start; /* a follower may have only a part of the records */
+        own.end = records.end;
+        records = own;
+    }
+    char id[UUID_TEXT_LEN + 1];
+    out->strays[out->n_strays++] = (struct describe_strays_response_stray){
+        .path = arena_printf(&request->arena, STRAY_HIDDEN_PREFIX "%s/%d",
+                             uuid_format(&topic->id, id), (int)index),
+        .topic = request_text(request, topic->name),
+        .topic_id = topic->id,
+        .partition = index,
+        .start = records.start,
+        .end = records.end,
+        .last_epoch = -1,
+        .size = (int64_t)records.bytes,
+        .why = text_of("hidden by a trim or a lowered retention"),
+        .kind = STRAY_KIND_RECORDS,
+        .left_ms = describe_left_ms(request, records.ends_ms),
+        .age_ms = describe_age_ms(request, records.since_ms),
+        .leader = state->leader,
+        .holder = describe_holder(request, records.holder),
+        .replicas =
+            arena_dup(&request->arena, state->replicas, state->n_replicas * sizeof(int32_t)),
+        .n_replicas = state->n_replicas,
+        .disk_size = p != NULL && p->log != NULL ? (int64_t)log_hidden_size(p->log) : 0,
+    };
+}
 
 static void describe_kept_range(struct request *request, const struct image_topic *topic,
                                 int32_t index)
@@ -144,6 +218,7 @@ static void describe_kept_range(struct request *request, const struct image_topi
             request, kept_range_ends_ms(request->api->replicas, range->kept_first_ms)),
         .age_ms = describe_age_ms(request, range->kept_last_ms),
         .leader = topic->partitions[index].leader,
+        .holder = text_of(""),
     };
 }
 
@@ -154,21 +229,24 @@ static void describe_kept_ranges(struct request *request)
     struct describe_strays_response *out = request->reply;
     const struct image *image = meta_image(request->api->meta);
     size_t n_seen = 0;
-    out->strays = request_items(request, STRAYS_PAGE, describe_strays_response_stray);
+    /* The last partition may have both kinds of records. */
+    out->strays = request_items(request, STRAYS_PAGE + 1, describe_strays_response_stray);
     out->directory = -1;
     for (size_t t = image_topic_from(image, in->after); t < image_topic_count(image); t++) {
         const struct image_topic *topic = image_topic_at(image, t);
         for (int32_t i = text_is(in->after, topic->name) ? in->directory : 0;
              i < topic->n_partitions; i++) {
-            bool is_due = out->n_strays == STRAYS_PAGE || n_seen++ >= STRAYS_SCAN_MAX;
+            const struct image_partition *state = &topic->partitions[i];
+            bool is_due = out->n_strays >= STRAYS_PAGE || n_seen++ >= STRAYS_SCAN_MAX;
             if (is_due && (!in->is_confined ||
-                           (kept_range_exists(topic->partitions[i].remote) &&
+                           ((kept_range_exists(state->remote) || describe_has_hidden(state)) &&
                             permits(request, ACL_TOPIC, text_of(topic->name), ACL_DESCRIBE)))) {
                 out->after = request_text(request, topic->name);
                 out->directory = i;
                 return;
             }
             describe_kept_range(request, topic, i);
+            describe_hidden(request, topic, i);
         }
     }
 }
@@ -293,12 +371,14 @@ static void describe_strays_of(struct request *request, const struct store *stor
                 .last_epoch = dir->last_epoch,
                 .size = (int64_t)dir->bytes,
                 .why = request_text(request, dir->why),
-                .kind = (int8_t)dir->terms.kind,
+                /* Like a damaged log, it is no complete copy of its topic. */
+                .kind = (int8_t)(dir->lacks_files ? STRAY_KIND_REPLICA : dir->terms.kind),
                 .left_ms = describe_left_ms(request, stray_dir_ends_ms(store, dir)),
                 .age_ms = dir->terms.kind == STRAY_KIND_RECORDS
                               ? describe_age_ms(request, dir->terms.since_ms)
                               : -1,
                 .leader = -1,
+                .holder = describe_holder(request, kept_dir_holder(request->api->replicas, dir)),
             };
         }
     }
@@ -321,9 +401,11 @@ void handle_describe_strays(struct request *request)
     /* This node may not have seen the deletion yet. */
     out->is_settled = image_topic_by_id(meta_image(request->api->meta), &in->topic_id) == NULL;
     if ((in->lists_topics || in->listing != 0) && in->directory >= 0) {
-        (in->listing == STRAY_LISTS_RANGES   ? describe_kept_ranges
-         : in->listing == STRAY_LISTS_RESETS ? describe_resets
-                                             : describe_deleted_topics)(request);
+        (in->listing == STRAY_LISTS_RANGES    ? describe_kept_ranges
+         : in->listing == STRAY_LISTS_RESETS  ? describe_resets
+         : in->listing == STRAY_LISTS_SPANS   ? hidden_records_describe_plan
+         : in->listing == STRAY_LISTS_READERS ? hidden_records_describe_readers
+                                              : describe_deleted_topics)(request);
         request_reply(request);
         return;
     }
@@ -333,11 +415,13 @@ void handle_describe_strays(struct request *request)
         return;
     }
     for (size_t i = 0; in->rescans && !in->is_confined && i < stores->n; i++) {
-        stray_dirs_scan(stores->items[i]);
+        stray_dirs_check_files(stores->items[i], &in->topic_id);
     }
     out->room = (int64_t)store_room_without_grace(stores->items[in->directory]);
+    out->margin = (int64_t)store_grace_margin(stores->items[in->directory]);
     out->has_offline = stores->n_missing > 0 || store_is_offline(stores->items[in->directory]);
-    out->is_settled &= stray_dirs_are_settled(stores->items[in->directory]);
+    out->is_settled &= stray_dirs_are_settled(stores->items[in->directory]) &&
+                       store_room_is_settled(stores->items[in->directory]);
     out->directory = (size_t)in->directory + 1 < stores->n ? in->directory + 1 : -1;
     describe_strays_of(request, stores->items[in->directory]);
     request_reply(request);

@@ -98,7 +98,7 @@ static bool log_dirs_more(struct request *request)
     struct describe_log_dirs_response_partition entry = { .partition_index = p->index };
     const struct log *copy;
     const struct store *target = log_move_target(p, &copy);
-    entry.partition_size = (int64_t)log_size(p->log);
+    entry.partition_size = (int64_t)log_visible_size(p->log);
     entry.offset_lag = max_i64(0, p->high_watermark - log_end(p->log));
     log_dirs_put_partition(state, p->dir.store, entry);
     if (target != NULL) {

@@ -60,7 +60,7 @@ void api_heartbeat_init(struct request *request, struct group_heartbeat *heartbe
                         void (*done)(struct group_heartbeat *heartbeat, enum kafka_error error))
 {
     const struct authorizer *authorizer = &request->api->authorizer;
-    const char *software = request->login != NULL ? request->login->software : NULL;
+    const struct login *login = request->login;
     *heartbeat = (struct group_heartbeat){
         .version = request->header.api_version,
         .client_id = request->header.client_id,
@@ -68,8 +68,8 @@ void api_heartbeat_init(struct request *request, struct group_heartbeat *heartbe
         .client = { request->principal.name, request->peer, authorize_groups_of(request) },
         .policy = authorizer->is_on ? &authorizer->policy : NULL,
         .received_ns = request->received_ns,
-        .waits_long = text_starts_with(text_of(software), "apache-kafka-java "),
-        .pauses_after_reply = text_starts_with(text_of(software), "kgo "),
+        .waits_long = login != NULL && login->library->waits_long,
+        .pauses_after_reply = login != NULL && login->library->pauses_after_reply,
         .is_hurried = request->blocks_next || request->conn == NULL,
         .arena = &request->arena,
         .arg = request,

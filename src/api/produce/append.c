@@ -42,7 +42,8 @@ static enum produce_outcome append_part(struct produce_state *state, struct prod
     part->produce.user = &request->principal.name;
     part->produce.since_ns = request->since_ns;
     /* A request that has outlived its connection loses nothing by the strictest treatment. */
-    part->produce.family = request->login != NULL ? request->login->family : FAMILY_CUMULATIVE;
+    part->produce.family =
+        request->login != NULL ? request->login->library->family : FAMILY_CUMULATIVE;
     part->produce.done = done;
     part->produce.from_zero =
         request->header.api_version >= 12 && (part->batch.attributes & BATCH_TRANSACTIONAL) != 0;

@@ -58,6 +58,7 @@ struct produce_state {
     size_t n_appended; /* parts in that state */
     unsigned stage;    /* see 00_produce.c */
     bool failed;       /* a part had an error */
+    bool closes;       /* the response is the last of its connection */
     bool has_schemas;  /* of a part, which are still to be checked */
     bool has_parser;   /* of one part at most, which bounds `parsed` */
     struct arena parsed;
@@ -67,6 +68,13 @@ struct produce_state {
     struct txn_ask verify;
     struct timer timeout;
 };
+
+/* Returns true if the request's client may have to be rerouted (chronik/api/reroute.h). */
+static inline bool produce_is_marked(const struct produce_state *state)
+{
+    const struct api_connection *connection = request_connection(state->request);
+    return connection != NULL && connection->reroute.state != REROUTE_UNSEEN;
+}
 
 /* ---- admit.c ----------------------------------------------------------------------------------*/
 

@@ -15,25 +15,29 @@ static void fill_record_errors(struct produce_state *state, struct produce_part 
     }
 }
 
-static void produce_add_node(struct produce_state *state, int32_t node_id)
+static void produce_add_endpoint(struct produce_state *state, int32_t node_id,
+                                 const struct api_node *at)
 {
     struct produce_response *reply = state->request->reply;
+    reply->node_endpoints = request_grow(state->request, reply->node_endpoints,
+                                         reply->n_node_endpoints, sizeof *reply->node_endpoints);
+    reply->node_endpoints[reply->n_node_endpoints++] = (struct produce_response_node_endpoint){
+        .node_id = node_id, .host = at->host, .port = at->port, .rack = at->rack
+    };
+}
+
+static void produce_add_node(struct produce_state *state, int32_t node_id)
+{
+    const struct produce_response *reply = state->request->reply;
     struct api_node at;
     for (int32_t i = 0; i < reply->n_node_endpoints; i++) {
         if (reply->node_endpoints[i].node_id == node_id) {
             return;
         }
     }
-    if (!api_find_node(state->request, node_id, &at)) {
-        return;
+    if (api_find_node(state->request, node_id, &at)) {
+        produce_add_endpoint(state, node_id, &at);
     }
-    if (reply->node_endpoints == NULL) {
-        reply->node_endpoints =
-            request_items(state->request, state->n_parts, produce_response_node_endpoint);
-    }
-    reply->node_endpoints[reply->n_node_endpoints++] = (struct produce_response_node_endpoint){
-        .node_id = node_id, .host = at.host, .port = at.port, .rack = at.rack
-    };
 }
 
 /* Tells the client where the leader is now, so that it need not ask (KIP-951). */
@@ -50,6 +54,27 @@ static void produce_fill_leader(struct produce_state *state, struct produce_part
     part->reply->current_leader.leader_epoch = now->leader_epoch;
     if (now->leader >= 0) {
         produce_add_node(state, now->leader);
+    }
+}
+
+/* librdkafka takes the endpoints of any response that names a leader, also without an error. */
+static void produce_reroute(struct produce_state *state, struct produce_part *part)
+{
+    struct request *request = state->request;
+    const struct reroute *reroute = &request->api->reroute;
+    const struct image_partition *now = image_partition(
+        meta_image(request->api->meta), &part->topic->id, part->reply->partition_index);
+    struct api_node alias;
+    if (now == NULL || now->leader < 0 ||
+        reroute_request(request, REROUTE_PRODUCE_SUCCEEDS) != REROUTE_ALIAS ||
+        !reroute_find_alias(request, &alias)) {
+        return;
+    }
+    part->reply->current_leader.leader_id = now->leader;
+    part->reply->current_leader.leader_epoch = now->leader_epoch;
+    produce_add_node(state, now->leader);
+    for (size_t i = 0; i < reroute->n_nodes; i++) {
+        produce_add_endpoint(state, reroute->nodes[i], &alias);
     }
 }
 
@@ -77,7 +102,7 @@ static int64_t produce_log_start(const struct produce_part *part)
     enum kafka_error e = part->error;
     bool is_told = e != KAFKA_CORRUPT_MESSAGE && e != KAFKA_KAFKA_STORAGE_ERROR &&
                    e != KAFKA_MESSAGE_TOO_LARGE && e != KAFKA_NOT_LEADER_OR_FOLLOWER;
-    return is_told && p != NULL && p->log != NULL ? log_start_offset(p->log) : -1;
+    return is_told && p != NULL && p->log != NULL ? log_visible_start(p->log) : -1;
 }
 
 /* Leaves the evidence that the producer's next batch follows a gap. */
@@ -107,10 +132,20 @@ void produce_set_result(struct produce_state *state, struct produce_part *part)
     if (part->error == KAFKA_NONE) {
         reply->base_offset = part->produce.base_offset;
         reply->log_append_time_ms = part->produce.log_append_ms;
-        connection_note_write(state->request, &part->topic->id);
+        connection_note_write(state->request, &part->topic->id,
+                              state->in->acks == 0           ? REROUTE_UNANSWERED
+                              : part->batch.producer_id >= 0 ? REROUTE_IDEMPOTENT
+                                                             : REROUTE_PLAIN);
+        if (produce_is_marked(state)) {
+            produce_reroute(state, part);
+        }
         return;
     }
     produce_note_refusal(state, part);
+    if (state->in->acks != 0) {
+        connection_note_refusal(state->request,
+                                part->topic != NULL ? &part->topic->id : &UUID_ZERO);
+    }
     if (part->topic != NULL) {
         part->topic->traffic.failed_produce++;
         part->topic->traffic.bytes_rejected +=
@@ -144,7 +179,7 @@ void produce_respond(struct produce_state *state)
         arena_release(&state->parsed);
     }
     if (state->in->acks != 0) {
-        request_reply(state->request);
+        request_finish(state->request, state->closes ? REQUEST_LAST : REQUEST_REPLY);
     } else { /* a closed connection is the only way to report an error */
         request_finish(state->request, state->failed ? REQUEST_CLOSE : REQUEST_SILENT);
     }

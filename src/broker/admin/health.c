@@ -4,6 +4,7 @@
  * same report answers DescribeHealth and is counted for /metrics, so that the two always agree.
  * Checks of the whole cluster run on the controller alone. */
 #include "broker/internal.h"
+#include "broker/membership/discovery.h"
 #include "health_report.h"
 
 #include <chronik/meta/bucket_record.h>
@@ -389,6 +390,7 @@ static const struct {
 } HEALTH_CHECKS[] = {
     { "disk-writes", health_check_disk_writes, false },
     { "impairments", health_check_impairments, true },
+    { "catch-up", health_check_catch_up, false },
     { "leaders", health_check_leaders, false },
     { "coordinators", health_check_coordinators, false },
     { "commits", health_check_commits, false },
@@ -396,11 +398,13 @@ static const struct {
     { "spare-replicas", health_check_spare_replicas, true },
     { "clocks", health_check_clock, false },
     { "other-cluster", health_check_conflict, false },
+    { "rejoin", health_check_rejoin, false },
     { "cluster-size", health_check_size, true },
     { "cluster-copy", health_check_site, true },
     { "disk-growth", health_check_disk, false },
     { "log-directories", health_check_directories, false },
     { "strays", health_check_strays, false },
+    { "restores", health_check_restores, true },
     { "certificates", health_check_certificates, false },
     { "defaults", defaults_check_health, false },
     { "restorable", restorable_check_health, true },
@@ -492,6 +496,9 @@ static void health_explain_wait(struct broker *broker, struct buf *to)
         buf_printf(to, "the recovery of its log directory");
     } else if (broker->membership.join_client != NULL) {
         buf_printf(to, "its admission to a cluster");
+    } else if (callers_hold_node(broker)) {
+        buf_printf(to, "its admission to a cluster, since it is empty. %s",
+                   broker->membership.call.text);
     } else if (broker->state == BROKER_JOINING) {
         buf_printf(to, "a majority of the voters");
         health_name_missing_voters(broker, to);
@@ -559,7 +566,7 @@ void health_start(struct broker *broker)
         health_disk_full_in_s, broker);
     metrics_counter(&broker->metrics, "chronikd_nodes_set_aside_total",
                     "How often this node was set aside as full, slow or unreachable.", "",
-                    &broker->fencing.n_set_aside);
+                    &broker->vitals.n_set_aside);
     timer_init(&broker->health.sample_timer, broker->loop, health_tick);
     timer_set_in(&broker->health.sample_timer, NS_PER_S);
 }

@@ -3,6 +3,7 @@
 
 #include "broker/internal.h"
 
+#include <chronik/storage/stray_dirs.h>
 #include <inttypes.h>
 
 static void health_report_offline(struct health_report *report, const char *path)
@@ -16,6 +17,57 @@ static void health_report_offline(struct health_report *report, const char *path
                  health_advice(report));
 }
 
+static const char *health_twin_name(const struct health_report *report, const char *topic)
+{
+    return health_may_name(report, topic) ? topic : "(hidden)";
+}
+
+/* Reports each pair of topics among the first refused replicas. */
+static void health_report_twins(struct health_report *report)
+{
+    enum { PAIRS_MAX = 5, SEARCHED_MAX = 10000 };
+    const struct broker *broker = report->broker;
+    const struct topic_replicas *named[PAIRS_MAX];
+    size_t n = 0, n_searched = 0;
+    list_each (it, &broker->replicas.log_dirs.twins.refused) {
+        const struct partition *p = container_of(it, struct partition, dir.twin_link);
+        const struct log *twin = store_find(p->dir.store, &p->dir.twin_id, p->index);
+        if (n == PAIRS_MAX || n_searched++ == SEARCHED_MAX) {
+            break;
+        }
+        size_t i = 0;
+        while (i < n && named[i] != p->topic) {
+            i++;
+        }
+        if (i < n || twin == NULL) {
+            continue;
+        }
+        named[n++] = p->topic;
+        health_fault(report,
+                     arena_printf(report->arena,
+                                  "the topic %s gets no log on node %" PRId32 ", because the file "
+                                  "system of %s ignores case, and the topic %s has that directory",
+                                  health_twin_name(report, p->topic->name), broker->node_id,
+                                  store_path(p->dir.store),
+                                  health_twin_name(report, log_topic(twin).data)),
+                     advice_text(ADVICE_DELETE_TWIN));
+    }
+}
+
+static void health_report_kept_logs(struct health_report *report, const struct store *store)
+{
+    size_t n;
+    stray_dirs(store, &n);
+    if (n > 0) {
+        health_note(report,
+                    arena_printf(report->arena,
+                                 "the drained directory %s of node %" PRId32 " has %zu kept or "
+                                 "stray log%s, which a drain does not move",
+                                 store_path(store), report->broker->node_id, n, n > 1 ? "s" : ""),
+                    advice_text(ADVICE_MOVE_KEPT_LOGS));
+    }
+}
+
 void health_check_directories(struct health_report *report)
 {
     const struct broker *broker = report->broker;
@@ -23,6 +75,13 @@ void health_check_directories(struct health_report *report)
     for (unsigned i = 0; self != NULL && i < self->n_directories; i++) {
         if (self->directories[i].offline) {
             health_report_offline(report, self->directories[i].path);
+        }
+    }
+    health_report_twins(report);
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        const struct store *store = broker->stores.items[i];
+        if (log_dirs_is_listed(&broker->replicas, SETTING_CHRONIK_DRAINED_LOG_DIRS, store)) {
+            health_report_kept_logs(report, store);
         }
     }
     if (log_dirs_is_listed(&broker->replicas, SETTING_CHRONIK_DRAINED_LOG_DIRS, broker->store)) {

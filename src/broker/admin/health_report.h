@@ -80,10 +80,13 @@ void health_check_spare_replicas(struct health_report *report);
 
 void health_check_directories(struct health_report *report);
 void health_check_strays(struct health_report *report);
+void health_check_restores(struct health_report *report);
 
 /* health_nodes.c */
 void health_check_impairments(struct health_report *report);
+void health_check_catch_up(struct health_report *report);
 void health_check_conflict(struct health_report *report);
+void health_check_rejoin(struct health_report *report);
 void health_collect_impairments(struct buf *out, void *arg); /* `arg` is struct broker */
 
 /* health_acls.c */

@@ -1,8 +1,11 @@
-/* The health check that names the topics of this node's stray logs, and unfinished restores.
+/* The health checks that name the topics of this node's stray logs, and unfinished restores.
  * A stray log with committed records is a fault, because no consumer gets those records. */
 #include "health_report.h"
 
 #include <chronik/meta/kept.h>
+#include <chronik/meta/hidden.h>
+#include <chronik/meta/stray_restore.h>
+#include <chronik/replica/kept_range.h>
 #include <chronik/meta/topic_kind.h>
 #include <chronik/storage/grace.h>
 #include <inttypes.h>
@@ -35,18 +38,41 @@ static void stray_names_add(struct stray_names *names, const struct health_repor
     }
 }
 
-/* Returns true if `kept restore` with these names might also restore a deleted topic. */
-static bool stray_names_are_ambiguous(const struct stray_names *names, const struct image *image)
+/* Returns true if this node knows of kept records of the topic. */
+static bool stray_name_has_records(const struct health_report *report, const char *name)
 {
-    for (size_t i = 0; i < image_kept_count(image); i++) {
-        const struct image_topic *deleted = image_kept_at(image, i);
-        for (size_t k = 0; deleted->fate == KEPT_WAITING && k < names->n; k++) {
-            if (strcmp(deleted->name, names->items[k]) == 0) {
-                return true;
-            }
+    const struct stores *stores = &report->broker->stores;
+    const struct image_topic *topic = image_topic(report->image, text_of(name));
+    bool has_records = false;
+    for (int32_t i = 0; topic != NULL && i < topic->n_partitions; i++) {
+        const struct image_partition *p = &topic->partitions[i];
+        has_records |= image_hidden_of(p)->n_steps > 0 || kept_range_exists(p->remote);
+    }
+    for (size_t i = 0; i < stores->n; i++) {
+        size_t n;
+        const struct stray_dir *dirs = stray_dirs(stores->items[i], &n);
+        for (size_t k = 0; k < n; k++) {
+            has_records |=
+                dirs[k].terms.kind == STRAY_KIND_RECORDS && strcmp(dirs[k].topic, name) == 0;
         }
     }
-    return false;
+    return has_records;
+}
+
+/* Returns true if these names may also stand for a deleted topic or for kept records. */
+static bool stray_names_are_ambiguous(const struct stray_names *names,
+                                      const struct health_report *report)
+{
+    bool is_ambiguous = false;
+    for (size_t k = 0; k < names->n; k++) {
+        is_ambiguous |= stray_name_has_records(report, names->items[k]);
+        for (size_t i = 0; i < image_kept_count(report->image); i++) {
+            const struct image_topic *deleted = image_kept_at(report->image, i);
+            is_ambiguous |=
+                deleted->fate == KEPT_WAITING && strcmp(deleted->name, names->items[k]) == 0;
+        }
+    }
+    return is_ambiguous;
 }
 
 static bool strays_may_be_unseen(const struct image *image)
@@ -76,6 +102,26 @@ static void health_check_unfinished_restores(struct health_report *report)
                                      target->name),
                         health_advice(report));
         }
+    }
+}
+
+/* The restores of records and of single logs have no deleted topic. */
+void health_check_restores(struct health_report *report)
+{
+    struct stray_names names = { 0 };
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        if (image_topic_is_being_restored(topic) && !image_topic_is_undeletion(topic)) {
+            stray_names_add(&names, report, topic->name);
+        }
+    }
+    for (size_t i = 0; i < names.n; i++) {
+        health_note(
+            report,
+            arena_printf(report->arena,
+                         "%s is being restored, takes no writes yet, and may hold kept data",
+                         names.items[i]),
+            advice_text(ADVICE_REPEAT_RESTORE));
     }
 }
 
@@ -113,7 +159,7 @@ void health_check_strays(struct health_report *report)
     if (names.n == 0) {
         remedy = advice_text(ADVICE_ASK_WITH_RIGHTS);
     } else if (report->has_full_disk || strays_may_be_unseen(report->image) ||
-               stray_names_are_ambiguous(&names, report->image)) {
+               stray_names_are_ambiguous(&names, report)) {
         remedy = advice_text(ADVICE_CHOOSE_STRAYS);
     } else {
         remedy = health_advice(report);

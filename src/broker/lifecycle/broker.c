@@ -294,6 +294,7 @@ int broker_finish(struct broker *broker)
         admin_close(broker);
         peers_free(broker->peers);
         voters_clear(broker);
+        buf_release(&broker->membership.reached.list);
         api_release(&broker->api);
         /* Completes the requests that still wait in partitions. */
         replicas_release(&broker->replicas);

@@ -4,6 +4,7 @@
  * A wait proves no loss. The node therefore only offers a plan and keeps waiting, and it withdraws
  * the plan when the wait ends. */
 #include "broker/internal.h"
+#include "broker/membership/discovery.h"
 
 #include <chronik/broker/inventory.h>
 #include <chronik/io/file.h>
@@ -107,13 +108,18 @@ void diagnosis_refuse_founder(struct broker *broker)
 {
     struct buf detail = { 0 };
     timer_cancel(&broker->step_again);
-    if (broker->options->asks_to_join) {
+    if (broker->state_request != NULL) { /* its answer would continue the start */
+        meta_cancel(broker->meta, broker->state_request);
+        broker->state_request = NULL;
+    }
+    if (broker->options->asks_to_join && broker->options->cluster_id[0] == '\0') {
         buf_printf(&detail,
                    "--join was given, but this is the metadata of a cluster that this node "
-                   "has begun. Omit --join to continue that cluster.");
+                   "has begun. Omit --join to continue that cluster, and name its other nodes in "
+                   "controller.quorum.bootstrap.servers.");
     } else {
-        buf_printf(&detail, "This node is the only voter in its metadata, but the cluster has "
-                            "grown since that metadata was written.");
+        buf_printf(&detail, "This node is the only voter in its metadata, but other nodes have "
+                            "metadata that it lacks.");
     }
     struct node_plan *plan =
         diagnosis_plan(broker, PROBLEM_VOTER_OUTDATED, &detail, stamps_newest_mark(broker));
@@ -196,7 +202,8 @@ static struct node_plan *diagnosis_without_controller(struct broker *broker)
         meta_last_entry(broker->meta, &consent->last_term, &consent->last_index);
     }
     if (consent->last_index <= 1) { /* the first entry only names the voters */
-        if (broker->membership.founder || directories_identity(broker).cluster_id[0] == '\0' ||
+        if (broker->membership.founder || !broker->options->may_found ||
+            directories_identity(broker).cluster_id[0] == '\0' ||
             voters_find_configured(broker, broker->node_id) == NULL ||
             broker->state != BROKER_JOINING) {
             return NULL;
@@ -268,6 +275,9 @@ struct node_plan *diagnosis_tick(struct broker *broker)
         broker->membership.disconnecting ||
         node_plan_has(consent->judged, PROBLEM_VOTER_OUTDATED)) {
         return NULL;
+    }
+    if (callers_hold_node(broker)) {
+        return callers_plan(broker);
     }
     if (loop_now_ns(broker->loop) >= consent->outdated_until_ns) {
         consent->n_ticks_refusing = 0;

@@ -138,6 +138,8 @@ bool directories_registered(struct broker *broker)
 
 /* ---- opening ----------------------------------------------------------------------------------*/
 
+enum { LOG_LINES_MAX = 20 }; /* about the logs of one directory, of each kind */
+
 struct damage_list {
     struct diag *diag;
     unsigned n;
@@ -145,11 +147,27 @@ struct damage_list {
 
 static void log_damaged_partition(struct log *log, void *arg)
 {
-    enum { LINES_MAX = 20 };
     struct damage_list *list = arg;
-    if (log_damage(log) != NULL && list->n++ < LINES_MAX) {
+    if (log_damage(log) != NULL && list->n++ < LOG_LINES_MAX) {
         diag_error(list->diag, DIAG_STORE, "damaged: %s topic=%.*s partition=%" PRId32,
                    log_damage(log), TEXT_ARG(log_topic(log)), log_partition(log));
+    }
+}
+
+struct index_list {
+    struct diag *diag;
+    enum diag_level level;
+    unsigned n;
+};
+
+static void log_rejected_txn_index(struct log *log, void *arg)
+{
+    struct index_list *list = arg;
+    if (log_txn_index_was_rejected(log) && list->n++ < LOG_LINES_MAX) {
+        diag_log(list->diag, DIAG_STORE, list->level,
+                 "a transaction index is damaged or outdated: the first read_committed consumer "
+                 "waits until the index is rebuilt from the log topic=%.*s partition=%" PRId32,
+                 TEXT_ARG(log_topic(log)), log_partition(log));
     }
 }
 
@@ -168,6 +186,9 @@ static void log_recovery(struct broker *broker, size_t i)
               : r->clean   ? "clean"
                            : "recovered",
               r->logs, r->replayed_bytes, r->damaged_logs);
+    /* A crash may leave an index newer than the checkpoint; a clean stop does not. */
+    struct index_list indexes = { broker->diag, r->clean ? DIAG_WARN : DIAG_INFO, 0 };
+    store_each(store, log_rejected_txn_index, &indexes);
     store_each(store, log_damaged_partition, &damaged);
     if (damaged.n > 0) {
         diag_error(broker->diag, DIAG_STORE,

@@ -118,7 +118,10 @@ static void broker_changed(void *arg, const struct image_broker *changed)
         consent_watch(broker);
     }
     fencing_broker_changed(broker, changed);
-    api_broker_changed(&broker->api, changed);
+    if (api_broker_changed(&broker->api, changed) && vitals_finds_silent(broker, changed)) {
+        reroute_add_node(&broker->api, changed->id);
+        server_reroute(broker->server);
+    }
     if (broker->replicas.started) {
         isr_broker_changed(&broker->replicas);
         log_ends_report_soon(broker);

@@ -242,6 +242,7 @@ void registration_explain(const struct broker *broker, struct buf *to)
     }
     health_name_missing_voters(broker, to);
     addresses_explain(broker, "; not reached: ", to);
+    reached_explain(broker, to);
     if (broker->membership.founder && !meta_group(broker->meta).has_cluster &&
         meta_controller(broker->meta) >= 0) {
         buf_printf(to, "; a new cluster forms without a voter only if no node answers at its "

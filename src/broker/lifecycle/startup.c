@@ -7,6 +7,7 @@
 #include "broker/internal.h"
 #include "broker/membership/discovery.h"
 
+#include <chronik/base/problem.h>
 #include <chronik/broker/inventory.h>
 #include <inttypes.h>
 
@@ -220,6 +221,10 @@ static void startup_serve(struct broker *broker)
     broker_audit_start(broker);
     consent_expire(broker);
     addresses_stop(broker);
+    if (!broker->membership.abandons) {
+        callers_forget(broker);
+    }
+    reached_save(broker);
     broker->membership.admitted_history = UUID_ZERO;
     timer_cancel(&broker->watchdog);
     struct config_layers config = api_config(&broker->api);
@@ -335,6 +340,12 @@ static const struct {
         .run = startup_start_replicas,
         .text = "starting the replicas",
     },
+    [STARTUP_AWAIT_CALLS] = {
+        .state = BROKER_REPORTING,
+        .needs = HAS_REPLICAS,
+        .run = discovery_await_calls,
+        .text = "waiting for calls from other nodes",
+    },
     [STARTUP_UNFENCE] = {
         .state = BROKER_REPORTING,
         .needs = HAS_REPLICAS,
@@ -386,7 +397,8 @@ void startup_next(struct broker *broker)
 
 static bool startup_is_refused(const struct broker *broker)
 {
-    return broker->step <= STARTUP_REGISTER && broker->consent.judged != NULL;
+    return (broker->step <= STARTUP_REGISTER && broker->consent.judged != NULL) ||
+           callers_hold_node(broker);
 }
 
 const char *startup_text(const struct broker *broker)
@@ -398,6 +410,14 @@ const char *startup_text(const struct broker *broker)
                                       : STARTUP_STEPS[broker->step].text;
 }
 
+/* A node with --join never creates metadata, so it has no plan to offer for this state. */
+static bool startup_waits_for_lost_metadata(const struct broker *broker)
+{
+    return !broker->options->may_found && broker->stamps.lacks_metadata &&
+           broker->state == BROKER_JOINING && broker->consent.n_ticks_stalled > 0 &&
+           directories_identity(broker).cluster_id[0] != '\0';
+}
+
 void startup_explain(const struct broker *broker, struct buf *to)
 {
     buf_printf(to, "%s", startup_text(broker));
@@ -406,6 +426,10 @@ void startup_explain(const struct broker *broker, struct buf *to)
     }
     if (!startup_is_refused(broker) && STARTUP_STEPS[broker->step].explain != NULL) {
         STARTUP_STEPS[broker->step].explain(broker, to);
+    }
+    if (startup_waits_for_lost_metadata(broker)) {
+        buf_printf(to, "; if no voter has the metadata, follow " PROBLEM_MANUAL
+                       "#all-copies-of-the-metadata");
     }
     if (broker->consent.shown_id[0] != '\0') {
         buf_printf(to, "; see: chronikctl recover ");

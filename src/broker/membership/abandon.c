@@ -9,7 +9,7 @@
  * What can go wrong: a client creates a topic meanwhile, and the node stays. Or the process ends
  * halfway. The node then returns to its cluster, or starts empty, and meets the other cluster
  * again. */
-#include "broker/internal.h"
+#include "discovery.h"
 
 #include <chronik/io/file.h>
 #include <chronik/meta/mirror.h>
@@ -39,6 +39,7 @@ static void abandon_identity_restored(void *arg, int error)
 {
     struct broker *broker = arg;
     broker->membership.abandons = false;
+    callers_forget(broker);
     if (error != 0 && broker->state != BROKER_STOPPING) {
         broker_fail_write(broker, error);
     }
@@ -67,10 +68,17 @@ void abandon_cluster_for(struct broker *broker, int32_t node, const char *host, 
     if (m->abandons) {
         return;
     }
-    diag_warn(broker->diag, DIAG_BROKER,
-              "this cluster has no topics, and is abandoned for the cluster of node %d, which "
-              "this node asks to join cluster=%s",
-              (int)node, image_cluster_id(meta_image(broker->meta)));
+    const char *cluster_id = image_cluster_id(meta_image(broker->meta));
+    if (node < 0) {
+        diag_warn(broker->diag, DIAG_BROKER,
+                  "this cluster has no topics, and is abandoned for another cluster cluster=%s",
+                  cluster_id);
+    } else {
+        diag_warn(broker->diag, DIAG_BROKER,
+                  "this cluster has no topics, and is abandoned for the cluster of node %d, which "
+                  "this node asks to join cluster=%s",
+                  (int)node, cluster_id);
+    }
     m->abandons = true;
     free(m->next_voters);
     m->next_voters = NULL;

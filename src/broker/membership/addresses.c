@@ -159,11 +159,18 @@ void addresses_note(struct broker *broker, const struct peer_contact *contact)
     }
 }
 
+void addresses_add_voter(struct broker *broker, int32_t node, struct text host, uint16_t port)
+{
+    if (broker->membership.addresses != NULL) {
+        addresses_add(broker->membership.addresses, node, host, port);
+    }
+}
+
 void addresses_learn(struct broker *broker, const struct peer_join_response *response)
 {
-    for (int32_t i = 0; broker->membership.addresses != NULL && i < response->n_voters; i++) {
+    for (int32_t i = 0; i < response->n_voters; i++) {
         const struct peer_join_response_voter *voter = &response->voters[i];
-        addresses_add(broker->membership.addresses, voter->id, voter->host, voter->port);
+        addresses_add_voter(broker, voter->id, voter->host, voter->port);
     }
 }
 

@@ -7,13 +7,14 @@
  *
  * What can go wrong: no member was reachable while a second cluster formed. When the nodes meet,
  * a cluster with nothing to lose yields (abandon.c). Otherwise both clusters stay, and report the
- * conflict. */
+ * conflict. An empty node that has lost the secret too can only stay out of the way (callers.c). */
 #include "discovery.h"
 
 #include <stdio.h>
 
 enum {
     LISTEN_CHECK_MS = 50,
+    CALL_CHECK_MS = 5,
     CONFLICT_S = 15, /* a refused node dials again within a third of this time */
 };
 
@@ -81,13 +82,14 @@ static struct formation_facts discovery_own_facts(const struct broker *broker)
         .asks_to_join = options->asks_to_join,
         .is_pinned = options->cluster_id[0] != '\0',
         .is_empty = discovery_is_empty(broker),
+        .is_alone = callers_node_is_alone(broker),
     };
     if (f.own == CLUSTER_NONE && broker->state == BROKER_SERVING && abandon_loses_nothing(broker)) {
         f.own = CLUSTER_UNUSED; /* it has no vote, and its voters may have abandoned the cluster */
     }
     check(m->founder == formation_is_founder(f.origin, f.may_found));
-    f.expects_peers =
-        options->n_voters > 1 || options->n_seeds > 0 || (f.is_empty && options->secret != NULL);
+    f.expects_peers = options->n_voters > 1 || options->n_seeds > 0 || !options->may_found ||
+                      (f.is_empty && options->secret != NULL);
     if (f.phase != FORMATION_UNOPENED) {
         f.is_sole_voter = meta_group(broker->meta).is_sole_voter;
         if (broker->state > BROKER_JOINING || meta_broker_epoch(broker->meta) >= 0) {
@@ -95,6 +97,31 @@ static struct formation_facts discovery_own_facts(const struct broker *broker)
         }
     }
     return f;
+}
+
+/* A restore has the operator's word that the earlier cluster is gone. */
+static struct formation_verdict discovery_judge_call(const struct broker *broker)
+{
+    struct formation_facts f = discovery_own_facts(broker);
+    f.contact = CONTACT_CALLED;
+    f.is_alone &= broker->options->restore.url == NULL;
+    return formation_decide(&f);
+}
+
+/* Returns true if a call keeps this node from serving. */
+static bool discovery_obeys_call(struct broker *broker)
+{
+    struct membership_call *call = &broker->membership.call;
+    enum formation_action action =
+        call->is_pending ? discovery_judge_call(broker).action : FORMATION_STAY;
+    call->is_holding = action == FORMATION_HOLD;
+    if (action != FORMATION_STAY) {
+        callers_save(broker);
+    }
+    if (action == FORMATION_ABANDON) {
+        abandon_cluster_for(broker, -1, NULL, 0);
+    }
+    return action != FORMATION_STAY;
 }
 
 /* ---- the start --------------------------------------------------------------------------------*/
@@ -122,10 +149,21 @@ void discovery_listen(struct broker *broker)
         diagnosis_refuse_founder(broker);
     } else if (action == FORMATION_JOIN) {
         check(rejoin_start(broker, "no cluster has formed here, and the settings allow none"));
-    } else if (broker->peers != NULL && addresses_probe(broker) && action == FORMATION_WAIT) {
+    } else if (discovery_obeys_call(broker) ||
+               (broker->peers != NULL && addresses_probe(broker) && action == FORMATION_WAIT)) {
         timer_set_in(&broker->step_again, LISTEN_CHECK_MS * NS_PER_MS);
     } else {
         cluster_connect(broker);
+        startup_next(broker);
+    }
+}
+
+/* This step is late, so that the earlier steps use most of the wait. */
+void discovery_await_calls(struct broker *broker)
+{
+    if (discovery_obeys_call(broker) || callers_may_come(broker)) {
+        timer_set_in(&broker->step_again, CALL_CHECK_MS * NS_PER_MS);
+    } else {
         startup_next(broker);
     }
 }
@@ -181,16 +219,21 @@ static enum formation_kin discovery_kin_of(const struct broker *broker,
         bool knows_all = meta_is_controller(broker->meta) && !meta_group(broker->meta).is_recovered;
         return is_new && knows_all ? KIN_LATER : KIN_UNPROVEN;
     }
+    /* A sole voter with --join must decide before it takes links, which another history refuses. */
+    bool decides_early = f->asks_to_join && f->is_sole_voter && f->phase == FORMATION_OPENED;
     bool is_stranger = uuid_is_zero(other) ? f->phase == FORMATION_REGISTERED && is_new &&
                                                  f->peer_votes && f->contact == CONTACT_OTHER_DISK
-                                           : f->contact > CONTACT_FOUND;
+                                           : f->contact > CONTACT_FOUND || decides_early;
     return is_stranger ? KIN_STRANGER : KIN_UNPROVEN;
 }
 
-static void discovery_note_conflict(struct broker *broker, const struct formation_facts *f,
-                                    const struct peer_contact *contact, int32_t peer)
+static void discovery_note_conflict(struct broker *broker, const struct peer_contact *contact,
+                                    int32_t peer)
 {
     struct membership_conflict *conflict = &broker->membership.conflict;
+    conflict->claim = contact->is_proven    ? PEER_ACCEPTED
+                      : contact->is_dialled ? contact->refusal
+                                            : PEER_ALONE;
     conflict->until_ns = loop_now_ns(broker->loop) + CONFLICT_S * NS_PER_S;
     conflict->node = peer;
     if (contact->host != NULL) {
@@ -199,9 +242,7 @@ static void discovery_note_conflict(struct broker *broker, const struct formatio
     } else {
         snprintf(conflict->address, sizeof conflict->address, "an unknown address");
     }
-    if (f->contact == CONTACT_OTHER_CLUSTER && f->is_credible) {
-        conflict->rejected_until_ns = conflict->until_ns;
-    }
+    text_hide_controls(conflict->address, strlen(conflict->address), "");
 }
 
 void discovery_end_conflict(struct broker *broker, int32_t node)
@@ -227,10 +268,14 @@ static void discovery_act(struct broker *broker, const struct formation_facts *f
 {
     struct formation_verdict verdict = formation_decide(f);
     if (verdict.is_conflict) {
-        discovery_note_conflict(broker, f, contact, peer);
+        discovery_note_conflict(broker, contact, peer);
+    }
+    if (verdict.is_conflict && f->contact == CONTACT_OTHER_CLUSTER && f->is_credible) {
+        broker->membership.conflict.rejected_until_ns = broker->membership.conflict.until_ns;
     }
     switch (verdict.action) {
     case FORMATION_STAY:
+    case FORMATION_HOLD:
         break;
     case FORMATION_WAIT:
         meta_hold_formation(broker->meta);
@@ -261,14 +306,36 @@ static bool discovery_believes(const struct broker *broker, const struct peer_co
                                    broker->options->n_voters > 1);
 }
 
+static void discovery_take_call(struct broker *broker, const struct peer_contact *contact)
+{
+    if (callers_note(broker, contact) && broker->step > STARTUP_AWAIT_CALLS) {
+        if (discovery_judge_call(broker).is_conflict) {
+            discovery_note_conflict(broker, contact, contact->node_id);
+        }
+        discovery_obeys_call(broker);
+    }
+}
+
+enum peer_refusal discovery_unproven(void *arg, const struct peer_contact *contact)
+{
+    struct broker *broker = arg;
+    enum peer_refusal answer = callers_judge(broker, contact);
+    discovery_take_call(broker, contact);
+    return answer;
+}
+
 void discovery_contact(void *arg, const struct peer_contact *contact)
 {
     struct broker *broker = arg;
+    discovery_take_call(broker, contact);
     if (broker->step < STARTUP_JOIN || broker->state >= BROKER_STOPPING ||
         broker->membership.disconnecting) {
         return;
     }
     addresses_note(broker, contact);
+    if (contact->refusal == PEER_EMPTY || contact->refusal == PEER_ALONE) {
+        discovery_note_conflict(broker, contact, contact->node_id);
+    }
     if (broker->membership.join_client != NULL) {
         join_client_contact(broker, contact);
         return;

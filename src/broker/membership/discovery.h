@@ -6,17 +6,45 @@
 
 /* ---- discovery.c ------------------------------------------------------------------------------*/
 
-/* The steps STARTUP_JOIN and STARTUP_LISTEN. */
+/* The steps STARTUP_JOIN, STARTUP_LISTEN and STARTUP_AWAIT_CALLS. */
 void discovery_join(struct broker *broker);
 void discovery_listen(struct broker *broker);
+void discovery_await_calls(struct broker *broker);
 
-/* The callbacks `identity` and `failed` of struct peers_handler. An open link on PEER_JOIN is a
- * contact too. */
+/* The callbacks `identity`, `failed` and `unproven` of struct peers_handler. An open link on
+ * PEER_JOIN is a contact too. */
 struct peer_identity discovery_identity(void *arg);
 void discovery_contact(void *arg, const struct peer_contact *contact);
+enum peer_refusal discovery_unproven(void *arg, const struct peer_contact *contact);
 
 /* Reports that the node has a link or asks to join, and therefore belongs to no other cluster. */
 void discovery_end_conflict(struct broker *broker, int32_t node);
+
+/* ---- callers.c --------------------------------------------------------------------------------*/
+
+/* Reads the call that an earlier start has saved. The port for nodes has just been opened. */
+void callers_start(struct broker *broker);
+
+/* See `is_alone` of struct formation_facts. */
+bool callers_node_is_alone(const struct broker *broker);
+
+/* Returns the answer to a caller that lacks this node's secret. */
+enum peer_refusal callers_judge(struct broker *broker, const struct peer_contact *contact);
+
+/* Returns true if the contact is a CONTACT_CALLED, which a node without data remembers. */
+bool callers_note(struct broker *broker, const struct peer_contact *contact);
+
+/* Returns true until the members of a cluster have had time to call a single node without data. */
+bool callers_may_come(const struct broker *broker);
+
+/* Makes the remembered call apply to later starts, or ends its effect. */
+void callers_save(struct broker *broker);
+void callers_forget(struct broker *broker);
+
+/* Returns true if the node founds no cluster because of a call. callers_plan() then returns the
+ * node's plan, which the caller frees. */
+bool callers_hold_node(const struct broker *broker);
+struct node_plan *callers_plan(const struct broker *broker);
 
 /* ---- addresses.c ------------------------------------------------------------------------------*/
 
@@ -27,6 +55,9 @@ void addresses_stop(struct broker *broker);
 
 /* Records the result of a dial, or the address of a caller. */
 void addresses_note(struct broker *broker, const struct peer_contact *contact);
+
+/* Adds a further address at which the voter may be. */
+void addresses_add_voter(struct broker *broker, int32_t node, struct text host, uint16_t port);
 
 /* Adds the addresses of the voters in a member's response. */
 void addresses_learn(struct broker *broker, const struct peer_join_response *response);
@@ -51,6 +82,18 @@ struct options_address addresses_of_node(const struct broker *broker, int32_t no
 
 /* Appends `prefix` and a list of the addresses that fail, each with its reason; or nothing. */
 void addresses_explain(const struct broker *broker, const char *prefix, struct buf *to);
+
+/* ---- reached.c --------------------------------------------------------------------------------*/
+
+/* Adds the saved addresses to those of addresses.c, if this directory is no copy. */
+void reached_load(struct broker *broker);
+
+/* Saves the addresses if they have changed. Call it after a link has opened or a broker has
+ * registered. */
+void reached_save(struct broker *broker);
+
+/* Appends the remedy for a node that may not use the saved addresses; or nothing. */
+void reached_explain(const struct broker *broker, struct buf *to);
 
 /* ---- links.c ----------------------------------------------------------------------------------*/
 

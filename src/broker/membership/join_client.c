@@ -1,13 +1,14 @@
 /* Joining a cluster: this node asks one address after another, until a member admits it.
  *
  * The response has the node id, the cluster id and the voters, which are made durable before they
- * are used. From then on the node is an observer, and no longer needs --join. A node that is killed
+ * are used. From then on the node is an observer, and starts from its files. A node that is killed
  * in between asks again, and gets the same id.
  *
  * What can go wrong: no member is up yet, or the cluster has no controller: the node keeps asking,
  * and logs what it waits for. A member rejects it: the node publishes the plan, or exits. */
 #include "discovery.h"
 
+#include <chronik/base/problem.h>
 #include <chronik/io/file.h>
 #include <chronik/io/timer.h>
 #include <chronik/meta/features.h>
@@ -36,7 +37,7 @@ static void join_client_dial(struct timer *timer)
         link_close(a->link); /* timed out */
         return;
     }
-    if (addresses_dial_next(a->broker, a->repeats)) {
+    if (addresses_dial_next(a->broker, a->repeats) || options_expect_calls(a->broker->options)) {
         a->repeats = false;
         timer_set_in(timer, RETRY_MS * NS_PER_MS);
         return;
@@ -89,6 +90,7 @@ void join_client_opened(struct broker *broker, struct peer_link *link)
     }
     const struct store_identity identity = directories_identity(broker);
     struct options_address own = cluster_address(broker);
+    const struct options_listener *first = &broker->options->listeners[0];
     const struct peer_join_request request = {
         .directory = identity.directory_id,
         .node_id = broker->options->node_id >= 0 ? broker->options->node_id : identity.node_id,
@@ -100,6 +102,8 @@ void join_client_opened(struct broker *broker, struct peer_link *link)
         .consents = consent_is_given(broker),
         .host = text_of(own.host),
         .port = own.port,
+        .client_host = text_of(broker->options->nodes_default ? first->advertised_host : NULL),
+        .client_port = first->advertised_port ? first->advertised_port : broker->ports[0],
         .mark = stamps_mark(broker, broker->store),
     };
     a->link = link;
@@ -136,9 +140,7 @@ static void join_client_saved(void *arg, int error)
         broker_fail_write(broker, error);
         return;
     }
-    diag_info(broker->diag, DIAG_BROKER, "%s cluster=%s node=%d",
-              broker->options->asks_to_join ? "joined the cluster, --join is no longer needed"
-                                            : "joined the cluster",
+    diag_info(broker->diag, DIAG_BROKER, "joined the cluster cluster=%s node=%d",
               store_identity(broker->store)->cluster_id, (int)broker->node_id);
     check(broker->step == STARTUP_JOIN && broker->membership.n_voters > 0);
     startup_next(broker);
@@ -275,5 +277,8 @@ void join_client_explain(const struct broker *broker, struct buf *to)
     addresses_explain(broker, ": no member of the cluster answers at ", to);
     if (to->len > len) {
         buf_printf(to, "; start one of them, or name others with --join");
+    } else if (broker->options->n_seeds == 0 && broker->membership.n_voters == 0) {
+        buf_printf(to, ": waiting for a member to call; start the other nodes; if this node was "
+                       "the only voter, follow " PROBLEM_MANUAL "#all-copies-of-the-metadata");
     }
 }

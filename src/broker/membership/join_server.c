@@ -86,6 +86,8 @@ int join_server_receive(struct join_server *join_server, struct bytes frame)
                                                      .accept_loss = request.accept_loss,
                                                      .node_host = request.host,
                                                      .node_port = request.port,
+                                                     .client_host = request.client_host,
+                                                     .client_port = request.client_port,
                                                      .mark = request.mark,
                                                      .plan = request.plan,
                                                      .consents = request.consents };

@@ -319,6 +319,7 @@ static void meta_link_opened(struct broker *broker, struct peer_link *link)
     broker->membership.peer_had_bucket |= link_had_bucket(link);
     broker->replicas.had_bucket |= link_had_bucket(link);
     meta_peer_opened(broker->meta, peer, link_incarnation(link), link_level(link));
+    reached_save(broker);
     if (!link_dialled(link) && peers_address(broker->peers, peer) == NULL &&
         image_index(meta_image(broker->meta)) == 0 &&
         link_level(link) >= LEVEL_OF_ASKING_FOR_VOTERS) {
@@ -547,6 +548,7 @@ static const struct peers_handler LINKS_HANDLER = {
     .drained = link_drained,
     .closed = link_closed,
     .failed = link_failed,
+    .unproven = discovery_unproven,
     .unreachable = unreachable,
     .identity = discovery_identity,
     .judge = judge_peer,
@@ -618,6 +620,7 @@ int cluster_open(struct broker *broker)
         return code;
     }
     broker->node_id = options->node_id;
+    callers_start(broker);
     put_voters(broker);
     peers_metrics(broker->peers, &broker->cluster_metrics);
 
@@ -648,6 +651,7 @@ void cluster_join(struct broker *broker)
     const char *known = store_identity(broker->store)->cluster_id;
     site_locate(broker);
     site_publish(broker);
+    reached_load(broker);
     if (broker->peers != NULL) {
         peers_set_cluster(broker->peers, known[0] != '\0' ? known : broker->options->cluster_id);
     }
@@ -667,6 +671,7 @@ void cluster_changed(struct broker *broker, const struct image_broker *changed)
     int32_t id = changed->id;
     const struct options_voter *named = voters_find_configured(broker, id);
     site_follow(broker);
+    reached_save(broker);
     if (id == broker->node_id) {
         site_save_run(broker);
     }

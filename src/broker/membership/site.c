@@ -63,18 +63,23 @@ static bool site_address_varies(const struct options *options)
 
 /* A snapshot that is put at the path of its original has another device or inode. Containers use
  * equal paths for different volumes, and may share /dev/shm. */
-void site_locate(struct broker *broker)
+uint64_t site_place(const struct broker *broker)
 {
-    const struct options *options = broker->options;
-    const struct config_layers layers = options_layers(options);
     struct dir_location place = { 0 };
-    if (!options->is_in_image && config_text(&layers, SETTING_CHRONIK_REMOTE).len > 0 &&
-        dir_locate(options->data_dir, &place) == 0) {
+    uint64_t hash = 0;
+    if (!broker->options->is_in_image && dir_locate(broker->options->data_dir, &place) == 0) {
         const uint64_t id[] = { place.device, place.inode };
-        broker->membership.path_hash =
-            hash_bytes(hash_bytes(0, id, sizeof id), place.path, strlen(place.path)) | 1;
+        hash = hash_bytes(hash_bytes(0, id, sizeof id), place.path, strlen(place.path)) | 1;
     }
     dir_location_release(&place);
+    return hash;
+}
+
+void site_locate(struct broker *broker)
+{
+    if (broker_bucket_url(broker).len > 0) {
+        broker->membership.path_hash = site_place(broker);
+    }
 }
 
 void site_save_run(struct broker *broker)

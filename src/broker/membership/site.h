@@ -20,4 +20,7 @@ bool site_prefers_settings(const struct broker *broker, const struct image_broke
 struct peer_site site_describe(void *arg);
 bool site_is_forked(void *arg, int32_t peer, const struct peer_site *site);
 
+/* Returns a hash of the data directory's path, device and inode; 0 if these prove nothing. */
+uint64_t site_place(const struct broker *broker);
+
 #endif

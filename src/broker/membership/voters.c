@@ -105,6 +105,21 @@ void voters_format(const struct options_voter *voters, unsigned n, struct buf *t
     buf_put_u8(to, '\n');
 }
 
+bool voters_parse_next(struct text *list, int32_t *ret_id, struct text *ret_host,
+                       uint16_t *ret_port)
+{
+    while (list->len > 0) {
+        struct text endpoint = text_trim(text_cut(list, ','));
+        int64_t id;
+        if (text_to_i64(text_cut(&endpoint, '@'), &id) && id >= 0 && id <= INT32_MAX &&
+            endpoint.data != NULL && text_to_host_port(endpoint, ret_host, ret_port)) {
+            *ret_id = (int32_t)id;
+            return true;
+        }
+    }
+    return false;
+}
+
 void voters_load(struct broker *broker)
 {
     const struct options *options = broker->options;
@@ -115,15 +130,11 @@ void voters_load(struct broker *broker)
         !broker->membership.rejoins && formation_is_founder(options->origin, options->may_found);
     if (!broker->membership.founder && !site_is_new_copy(broker) &&
         file_load(path, MEMBERS_BYTES_MAX, &content) == 0) {
-        struct text list = text_trim(text_part((char *)content.data, content.len));
-        while (list.len > 0) {
-            struct text endpoint = text_trim(text_cut(&list, ',')), host;
-            uint16_t port;
-            int64_t id;
-            if (text_to_i64(text_cut(&endpoint, '@'), &id) && id >= 0 && id <= INT32_MAX &&
-                endpoint.data != NULL && text_to_host_port(endpoint, &host, &port)) {
-                voters_add(broker, (int32_t)id, host, port);
-            }
+        struct text list = text_trim(text_part((char *)content.data, content.len)), host;
+        int32_t id;
+        uint16_t port;
+        while (voters_parse_next(&list, &id, &host, &port)) {
+            voters_add(broker, id, host, port);
         }
     }
     bool known = broker->membership.n_voters > 0; /* then the settings may name former voters */

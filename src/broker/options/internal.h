@@ -41,6 +41,9 @@ void options_read_file(struct options *o);
  * invitation. */
 void options_read_invitation(struct options *o, const char *path);
 
+/* Remembers the configured secret file if `g` is the part of an invitation that replaces it. */
+void options_note_replaced_secret(struct options *o, const struct options_given *g);
+
 /* Collects the settings of the environment: CLUSTER_ID, then KAFKA_*, then CHRONIKD_*. */
 void options_read_env(struct options *o, char *const *env);
 

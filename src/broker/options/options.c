@@ -38,6 +38,7 @@ enum flag_kind {
     FLAG_RESTORE_PARTIAL,
     FLAG_TAKE,
     FLAG_YES,
+    FLAG_LEVEL, /* takes a format level */
 };
 
 struct flag {
@@ -46,7 +47,7 @@ struct flag {
     enum flag_kind kind;
     const char *setting; /* of FLAG_SETTING */
     enum options_action action;
-    const char *help;
+    const char *help; /* NULL: the flag is only for tests */
 };
 
 static const struct flag FLAGS[] = {
@@ -118,6 +119,7 @@ static const struct flag FLAGS[] = {
       "controller quorum is permanently lost." },
     { "--cluster-id", "ID", FLAG_CLUSTER, NULL, 0,
       "With --recover-voters, make this node the only voter." },
+    { "--test-level", "N", FLAG_LEVEL, NULL, 0, NULL },
 };
 
 /* The first flag of each section of --help, and the heading of that section. */
@@ -185,6 +187,17 @@ static int take_partition(struct options *o, const char *value)
     free(o->dump.topic);
     o->dump.topic = text_dup(name.topic);
     o->dump.partition = name.partition;
+    return 0;
+}
+
+/* The node then supports only the format levels of an earlier release. */
+static int take_level(struct options *o, const char *value)
+{
+    int64_t level;
+    if (!text_to_i64(text_of(value), &level) || level < 1 || level > LEVEL_MAX) {
+        return usage(o, "is not a format level of this release", value);
+    }
+    o->level = (int16_t)level;
     return 0;
 }
 
@@ -256,6 +269,8 @@ static int take_flag(struct options *o, const struct flag *flag, const char *val
     case FLAG_YES:
         o->restore.is_confirmed = true;
         return 0;
+    case FLAG_LEVEL:
+        return take_level(o, value);
     }
     return 0;
 }
@@ -426,6 +441,8 @@ void options_release(struct options *o)
     free(o->raft_dir);
     free(o->secret);
     free(o->previous_secret);
+    free(o->secret_in_log_dir);
+    free(o->replaced_secret_file);
     free(o->jaas_file);
     while (o->first_user.next != NULL) {
         struct options_user *user = o->first_user.next;
@@ -476,7 +493,9 @@ void options_help(struct buf *out)
                "and stores its data in $STATE_DIRECTORY or ./data.\n",
                version_of_build);
     for (unsigned i = 0; i < countof(FLAGS); i++) {
-        options_help_flag(&FLAGS[i], out);
+        if (FLAGS[i].help != NULL) {
+            options_help_flag(&FLAGS[i], out);
+        }
     }
     buf_printf(out,
                "\nSettings have Kafka's names (docs/operate/config.md). You can also set them\n"

@@ -11,6 +11,7 @@
  * continues as before. */
 #include "internal.h"
 
+#include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
 #include <chronik/raft/store.h>
 #include <chronik/storage/kafka_files.h>
@@ -164,6 +165,14 @@ static bool has_join_flag(const struct options *o)
     return strcmp(options_origin(o, SEEDS), "--join") == 0;
 }
 
+/* Returns true if cluster.id names the cluster that this node has begun. */
+static bool is_founder_of_pinned(const struct options *o)
+{
+    struct store_identity identity;
+    return o->origin == ORIGIN_FOUNDED && read_dir_identity(o->data_dir, &identity) &&
+           strcmp(identity.cluster_id, o->cluster_id) == 0;
+}
+
 /* Returns true if a seed is this node itself, as in Apache Kafka's sample files. The node's port
  * for nodes may come from a listener, or be the default if other listeners replace those of the
  * file. A second node on the machine that means the first one shows that by --join, or by that
@@ -176,7 +185,7 @@ static bool is_own_address(const struct options *o, const struct options_source 
     bool is_other_address =
         bound.len > 0 && is_address(bound) && is_address(host) && !text_equal(bound, host);
     return port == o->nodes->port && !is_other_address && is_this_machine(o, source, host) &&
-           !(o->nodes_default && joins);
+           !(o->nodes_default && joins && !is_founder_of_pinned(o));
 }
 
 static void add_seed(struct options *o, const struct options_source *source, struct text entry)
@@ -236,18 +245,20 @@ static void yield_default_port(struct options *o, const struct options_source *s
 }
 
 /* The flag is an explicit request to join, whereas a file may be the same on all machines, the
- * first one included. */
+ * first one included. An invitation that the first node has written names only that node. It has
+ * the cluster id and the secret, so the node can wait until a member calls. */
 static void check_joining(struct options *o)
 {
     bool has_founded = o->origin == ORIGIN_FOUNDED;
     o->may_found = !has_join_flag(o) && (o->n_voters > 0 || o->n_seeds == 0);
     o->asks_to_join = has_join_flag(o) && o->n_seeds > 0 && o->n_voters < 2;
-    if (has_join_flag(o) && o->n_seeds == 0 && o->n_voters < 2 && o->origin == ORIGIN_NONE) {
+    if (has_join_flag(o) && o->n_seeds == 0 && o->n_voters < 2 && o->origin == ORIGIN_NONE &&
+        !options_expect_calls(o)) {
         options_refuse(o, SEEDS,
                        "it names only this node: give the address of a member, or omit --join to "
                        "begin a new cluster");
     } else if (has_founded && !has_join_flag(o) && !o->may_found) {
-        options_complain(o, DIAG_WARN, seeds_setting(o),
+        options_complain(o, DIAG_INFO, seeds_setting(o),
                          "this node has begun a cluster, and stays in it since its log directory "
                          "has data of that cluster; the addresses only help to find its nodes");
     }
@@ -374,6 +385,68 @@ static void check_secret(struct options *o, const struct options_source *source)
     }
 }
 
+static bool is_in_log_dir(const struct options *o, const char *file)
+{
+    struct dir_location place = { 0 };
+    bool is_inside = false;
+    dir_locate(file, &place);
+    for (unsigned i = 0; place.path != NULL && !is_inside && i < o->n_data_dirs; i++) {
+        struct dir_location dir = { 0 };
+        is_inside = dir_locate(o->data_dirs[i], &dir) == 0 &&
+                    text_starts_with(text_of(place.path), dir.path) &&
+                    place.path[strlen(dir.path)] == '/';
+        dir_location_release(&dir);
+    }
+    dir_location_release(&place);
+    return is_inside;
+}
+
+/* Nodes on loopback that accept each other without a secret cannot lose it. */
+static void locate_secret(struct options *o)
+{
+    struct text named = options_get(o, SETTING_CHRONIK_CLUSTER_SECRET_FILE);
+    bool is_stored = named.len == 0 && options_get(o, SETTING_CHRONIK_CLUSTER_SECRET).len == 0;
+    bool is_generated = o->may_found && o->n_voters < 2 && o->origin != ORIGIN_JOINED;
+    char *path = named.len > 0 ? text_dup(named) : mem_sprintf("%s/" SECRET_FILE, o->data_dir);
+    if ((o->previous_secret == NULL || o->previous_secret[0] != '\0') &&
+        (is_stored ? o->secret != NULL || is_generated : named.len > 0 && is_in_log_dir(o, path))) {
+        o->secret_in_log_dir = mem_strdup(path);
+    }
+    free(path);
+}
+
+static bool file_has_secret(const char *path, const char *secret)
+{
+    struct buf content = { 0 };
+    bool is_equal = false;
+    if (path != NULL && file_load(path, KIB(64), &content) == 0 && content.len > 0) {
+        struct text rest = text_part((char *)content.data, content.len);
+        struct text line = text_trim(text_cut(&rest, '\n'));
+        is_equal = line.len == strlen(secret) && crypto_equal(line.data, secret, line.len);
+    }
+    buf_release(&content);
+    return is_equal;
+}
+
+/* No broker reveals a secret in its settings, so `chronikctl invite` needs the name of a file: the
+ * configured file, or the file in which a node stores the secret when it is admitted. */
+static void name_secret_file(struct options *o)
+{
+    struct store_identity identity;
+    const struct text name = text_of("chronik.cluster.secret.file");
+    if (o->secret == NULL || strcmp(options_origin(o, "chronik.cluster.secret"), "--join") != 0 ||
+        options_get(o, SETTING_CHRONIK_CLUSTER_SECRET_FILE).len > 0) {
+        return;
+    }
+    char *stored = mem_sprintf("%s/" SECRET_FILE, o->data_dir);
+    if (file_has_secret(o->replaced_secret_file, o->secret)) {
+        config_set_put(&o->settings, name, text_of(o->replaced_secret_file));
+    } else if (!read_dir_identity(o->data_dir, &identity) || file_has_secret(stored, o->secret)) {
+        config_set_put(&o->settings, name, text_of(stored));
+    }
+    free(stored);
+}
+
 void options_check_cluster(struct options *o, const struct options_source *source)
 {
     for (unsigned i = 0; i < o->n_listeners; i++) {
@@ -397,6 +470,12 @@ void options_check_cluster(struct options *o, const struct options_source *sourc
     check_joining(o);
     yield_default_port(o, source);
 
+    /* No other machine can call the default port on loopback, as in a start for development. */
+    o->awaits_calls =
+        !o->dev && !(o->nodes_default && options_is_loopback(text_of(o->nodes->host)));
+
     check_alone(o, source);
     check_secret(o, source);
+    locate_secret(o);
+    name_secret_file(o);
 }

@@ -103,3 +103,16 @@ void options_read_invitation(struct options *o, const char *path)
     buf_release(&content);
     buf_release(&hint);
 }
+
+void options_note_replaced_secret(struct options *o, const struct options_given *g)
+{
+    if (strcmp(g->where, "--join") != 0 ||
+        strcmp(g->name, config_broker_setting(SETTING_CHRONIK_CLUSTER_SECRET_FILE)->name) != 0) {
+        return;
+    }
+    struct text path = options_get(o, SETTING_CHRONIK_CLUSTER_SECRET_FILE);
+    if (path.len > 0) {
+        free(o->replaced_secret_file);
+        o->replaced_secret_file = text_dup(path);
+    }
+}

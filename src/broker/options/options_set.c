@@ -276,6 +276,7 @@ void options_validate(struct options *o, char *const *env)
         bool known = config_meant(text_of(g->name), &name);
         buf_put_u8(&name, '\0');
         if (known) {
+            options_note_replaced_secret(o, g);
             option_validate(o, env, g, (char *)name.data);
         } else if (!options_refuse_unknown_guard(o, g->where, text_of(g->name),
                                                  text_of(g->value))) {

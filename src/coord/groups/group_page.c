@@ -73,7 +73,7 @@ static struct lag_offsets lag_own_offsets(const struct coord *coord, const struc
         const struct partition *p = topic_partition(topic, i);
         if (p != NULL && p->role == PARTITION_LEADER) {
             offsets.ends[i] = p->high_watermark;
-            offsets.starts[i] = log_start_offset(p->log);
+            offsets.starts[i] = log_visible_start(p->log);
             offsets.records_ends[i] =
                 is_for_mirror ? -1 : min_i64(log_records_end(p->log), p->high_watermark);
         }

@@ -5,6 +5,7 @@
 #define CHRONIK_SRC_COORD_GROUPS_INTERNAL_H
 
 #include <chronik/coord/groups.h>
+#include <chronik/coord/readers.h>
 #include <chronik/coord/record.h> /* generated from src/coord/schema/record.rec */
 
 #include <chronik/base/map.h>
@@ -258,9 +259,16 @@ struct committed {
     struct uuid topic_id;
     int32_t own_epoch; /* the first_epoch of a mirrored topic when a client committed; else 0 */
     uint32_t metadata_len;
-    bool is_cut; /* lower than in its record: see coord_offset_limit() */
+    bool is_cut;      /* lower than in its record: see coord_offset_limit() */
+    bool has_skipped; /* a struct skipped_offsets follows the metadata */
     char metadata[];
 };
+
+/* Both return NULL if there is none; `group` may be NULL in offsets_find(). */
+struct offset_topic *offsets_find_topic(const struct group *group, struct text name);
+struct committed *offsets_find(const struct group *group, struct text topic, int32_t partition);
+
+struct skipped_offsets offset_skipped(const struct committed *committed);
 
 void offsets_apply(struct groups *groups, const struct coord_record *record);
 void offsets_free(struct group *group);
@@ -277,6 +285,12 @@ void offset_put_again(struct coord_batch *batch, struct text group_id, struct te
                       const struct committed *committed);
 void offset_put_tombstone(struct coord_batch *batch, struct text group_id, struct text topic,
                           int32_t partition);
+
+/* ---- readers.c --------------------------------------------------------------------------------*/
+
+/* Returns the hidden offsets that the group will have skipped after it has committed `offset`. */
+struct skipped_offsets readers_skipped_by(const struct groups *groups, struct text group_id,
+                                          const struct group_offset *offset);
 
 /* ---- txn_offsets.c ----------------------------------------------------------------------------*/
 

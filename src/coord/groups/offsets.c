@@ -27,7 +27,7 @@ static bool partition_is(const struct map_node *node, const void *partition)
     return container_of(node, struct committed, node)->partition == *(const int32_t *)partition;
 }
 
-static struct offset_topic *offsets_find_topic(const struct group *group, struct text name)
+struct offset_topic *offsets_find_topic(const struct group *group, struct text name)
 {
     struct map_node *node =
         map_find(&group->topics, groups_hash_text(group->groups, name), offsets_name_is, &name);
@@ -49,14 +49,34 @@ static struct committed *find_offset(const struct group *group, const struct off
     return node ? container_of(node, struct committed, node) : NULL;
 }
 
+struct committed *offsets_find(const struct group *group, struct text topic, int32_t partition)
+{
+    return group != NULL ? find_offset(group, offsets_find_topic(group, topic), partition) : NULL;
+}
+
+struct skipped_offsets offset_skipped(const struct committed *committed)
+{
+    struct skipped_offsets skipped = { 0 };
+    if (committed->has_skipped) {
+        memcpy(&skipped, committed->metadata + committed->metadata_len, sizeof skipped);
+    }
+    return skipped;
+}
+
+/* Returns the bytes that follow a struct committed. */
+static size_t offset_tail_len(size_t metadata_len, bool has_skipped)
+{
+    return metadata_len + (has_skipped ? sizeof(struct skipped_offsets) : 0);
+}
+
 static size_t offset_topic_cost(struct text name)
 {
     return mem_cost(sizeof(struct offset_topic)) + mem_cost(name.len);
 }
 
-static size_t offset_cost(size_t metadata_len)
+static size_t offset_cost(size_t tail_len)
 {
-    return mem_cost(sizeof(struct committed) + metadata_len) + sizeof(struct map_node *);
+    return mem_cost(sizeof(struct committed) + tail_len) + sizeof(struct map_node *);
 }
 
 static struct offset_topic *offsets_make_topic(struct group *group, struct text name)
@@ -77,7 +97,8 @@ static void drop_offset(struct group *group, struct offset_topic *topic,
 {
     check(group->n_offsets >= topic->partitions.n);
     map_remove(&topic->partitions, &committed->node);
-    account_refund(&group->kept, offset_cost(committed->metadata_len));
+    account_refund(&group->kept,
+                   offset_cost(offset_tail_len(committed->metadata_len, committed->has_skipped)));
     free(committed);
     group->n_offsets--;
 }
@@ -122,19 +143,24 @@ void offset_put(struct group *group, const struct offset_commit_key *key,
 {
     struct offset_topic *topic = offsets_make_topic(group, key->topic);
     struct committed *committed = find_offset(group, topic, key->partition);
-    size_t len = value->metadata.len;
+    const struct skipped_offsets skipped = { .start = value->skipped_start,
+                                             .end = value->skipped_end };
+    bool has_skipped = skipped.end > 0;
+    size_t len = value->metadata.len, tail_len = offset_tail_len(len, has_skipped);
     if (committed != NULL && committed->record_offset > record_offset) {
         return;
     }
-    if (committed != NULL && committed->metadata_len != len) {
+    if (committed != NULL &&
+        (committed->metadata_len != len || committed->has_skipped != has_skipped)) {
         drop_offset(group, topic, committed);
         committed = NULL;
     }
     if (committed == NULL) {
-        committed = mem_zalloc(sizeof *committed + len);
+        committed = mem_zalloc(sizeof *committed + tail_len);
         committed->partition = key->partition;
         committed->metadata_len = (uint32_t)len;
-        account_charge(&group->kept, offset_cost(len));
+        committed->has_skipped = has_skipped;
+        account_charge(&group->kept, offset_cost(tail_len));
         map_insert(&topic->partitions, &committed->node,
                    hash_partition(group->groups, key->partition));
         group->n_offsets++;
@@ -147,6 +173,9 @@ void offset_put(struct group *group, const struct offset_commit_key *key,
     committed->own_epoch = value->own_epoch;
     committed->record_offset = record_offset;
     memcpy(committed->metadata, value->metadata.data, len);
+    if (has_skipped) {
+        memcpy(committed->metadata + len, &skipped, sizeof skipped);
+    }
     committed->is_cut = false;
     if (record_offset < group->groups->log->restored_end) {
         offset_cut(group->groups, key, committed);
@@ -204,7 +233,7 @@ static uint64_t hash_offset(uint64_t seed, const struct committed *c)
     };
     uint64_t hash = hash_bytes(seed, facts, sizeof facts);
     hash = hash_bytes(hash, c->topic_id.bytes, sizeof c->topic_id.bytes);
-    return hash_bytes(hash, c->metadata, c->metadata_len);
+    return hash_bytes(hash, c->metadata, offset_tail_len(c->metadata_len, c->has_skipped));
 }
 
 uint64_t offsets_hash(const struct group *group)
@@ -247,7 +276,9 @@ void offset_put_again(struct coord_batch *batch, struct text group_id, struct te
                                                .commit_timestamp = c->committed_ms,
                                                .expire_timestamp = c->expires_ms,
                                                .topic_id = c->topic_id,
-                                               .own_epoch = c->own_epoch };
+                                               .own_epoch = c->own_epoch,
+                                               .skipped_start = offset_skipped(c).start,
+                                               .skipped_end = offset_skipped(c).end };
     coord_batch_add(batch, &coord_offset_commit_key, &key, &coord_offset_commit_value,
                     c->expires_ms >= 0 ? OFFSET_WITH_EXPIRY : OFFSET_PLAIN, &value);
 }
@@ -283,6 +314,9 @@ static void put_commit(const struct groups *groups, struct coord_batch *batch,
     value.commit_timestamp = has_time ? max_i64(commit->times_ms[i], 0) : now_ms;
     value.topic_id = offset->topic_id;
     value.own_epoch = own_epoch;
+    struct skipped_offsets skipped = readers_skipped_by(groups, commit->group_id, offset);
+    value.skipped_start = skipped.start;
+    value.skipped_end = skipped.end;
     /* Mirrors depend on the tagged fields. */
     int version = commit->is_copy || own_epoch != 0 ? OFFSET_PLAIN : groups->offset_version;
     if (expires) {

@@ -326,7 +326,7 @@ static void dead_letters_start(struct dead_letters *letters, const struct topic_
     letters->max_inflated = p->topic->config.max_decompressed_bytes;
     letters->end = INT64_MAX;
     letters->read = (struct log_read){
-        .offset = max_i64(letters->runs.items[0].first, log_start_offset(p->log)),
+        .offset = max_i64(letters->runs.items[0].first, log_visible_start(p->log)),
         .below = p->high_watermark,
         .max_bytes = LETTERS_BYTES,
         .at_least_one = true,

@@ -239,6 +239,11 @@ bool in_flight_is_full_of_retries(const struct in_flight *f)
     return f->n_backing_off >= BACKOFF_RECORDS_MAX + f->rules.max_locks;
 }
 
+bool in_flight_is_at_limit(const struct in_flight *f)
+{
+    return in_flight_room(f) <= 0 || in_flight_retry_room(f) <= 0;
+}
+
 int64_t in_flight_next(const struct in_flight *f)
 {
     if (in_flight_retry_room(f) <= 0) {

@@ -110,6 +110,9 @@ bool in_flight_is_full_of_retries(const struct in_flight *f);
 /* Returns the lowest offset that may be acquired, or -1 at the lock limit or during a delay. */
 int64_t in_flight_next(const struct in_flight *f);
 
+/* Returns true if the lock limit admits no new record until other records are finished. */
+bool in_flight_is_at_limit(const struct in_flight *f);
+
 /* The offsets of a batch in the log. */
 struct batch_span {
     int64_t first, last;

@@ -11,7 +11,7 @@ static int64_t share_visible_from(const struct share_partition *sp, int64_t offs
 {
     const struct partition *p = sp->watch.partition;
     int64_t end = partition_visible_end(p, sp->settings.config.read_committed);
-    return end - min_i64(max_i64(offset, log_start_offset(p->log)), end);
+    return end - min_i64(max_i64(offset, log_visible_start(p->log)), end);
 }
 
 static const struct {

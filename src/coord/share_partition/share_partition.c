@@ -94,7 +94,7 @@ int64_t share_partition_next(struct share_partition *sp)
         return -1;
     }
     bool committed = share_partition_config(sp)->read_committed;
-    in_flight_trim(&sp->records, log_start_offset(p->log));
+    in_flight_trim(&sp->records, log_visible_start(p->log));
     int64_t next = in_flight_next(&sp->records);
     return next < partition_visible_end(p, committed) ? next : -1;
 }
@@ -369,7 +369,7 @@ static void share_partition_find_start(struct share_partition *sp)
     if (share_partition_log(sp) == NULL || !partition_offsets_available(p, false)) {
         share_partition_refused(sp, KAFKA_OFFSET_NOT_AVAILABLE);
     } else if (config->reset == SHARE_RESET_EARLIEST) {
-        share_partition_reset(sp, log_start_offset(p->log));
+        share_partition_reset(sp, log_visible_start(p->log));
     } else if (config->reset == SHARE_RESET_LATEST) {
         share_partition_reset(sp, p->high_watermark);
     } else {

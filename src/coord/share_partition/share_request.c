@@ -50,7 +50,7 @@ static struct partition *share_entry_admit(const struct share_entry *entry,
     struct partition *p = topic_partition(topic, key->partition);
     if (key->partition < 0 || key->partition >= topic->n_partitions) {
         *ret_error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    } else if (p == NULL || !coord_is_sure(coord)) {
+    } else if (p == NULL || !partition_is_sure(p)) {
         *ret_error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     } else {
         *ret_error = partition_check_leader(p, -1);
@@ -284,6 +284,9 @@ static void share_entry_visit(struct share_entry *entry)
         request->blocked = entry;
         list_push_back(&sp->readers, &entry->link);
     } else {
+        if (sp->phase == SHARE_ACTIVE && in_flight_is_at_limit(&sp->records)) {
+            request->min_bytes = 1; /* a wait for more would only delay the acknowledgements */
+        }
         list_push_back(&sp->waiters, &entry->link);
     }
 }

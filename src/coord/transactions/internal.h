@@ -11,6 +11,8 @@
 #include <chronik/coord/transactions.h>
 #include <chronik/meta/image.h>
 
+enum { FOR_EVER_MS = INT32_MAX }; /* a time-out that never comes (KIP-939) */
+
 struct transactions {
     struct coord_log *log;
     struct map map;             /* struct txn_id, by name */
@@ -29,6 +31,10 @@ struct transactions {
         uint64_t place; /* for map_scan() */
         bool is_passing;
     } expiry;
+    struct {
+        struct kept_outcome *items; /* oldest first */
+        size_t n, cap;
+    } outcomes;
 };
 
 enum marker_state { MARKER_DUE, MARKER_SENT, MARKER_THERE };
@@ -79,6 +85,7 @@ struct txn {
     struct coord_wait prepared; /* the record that decides its end is on its way */
     struct list marking;        /* struct marker_call, under way */
     unsigned n_retries;
+    bool may_span_deletion; /* it was open when a topic was deleted, or when the log was loaded */
 };
 
 /* ---- transactions.c ---------------------------------------------------------------------------*/
@@ -108,6 +115,17 @@ struct txn_partition *txn_partition_of(const struct txn *txn, struct text topic,
 
 /* Starts the next step after a change of state. That step may complete and free the transaction. */
 void txn_advance(struct txn *txn);
+
+/* Aborts an ongoing transaction, or tries to do so soon. Like txn_advance(), it may free `txn`. */
+void txn_abort(struct txn *txn, const char *message);
+
+/* ---- kept_outcomes.c --------------------------------------------------------------------------*/
+
+void kept_outcomes_apply(struct transactions *transactions, const struct coord_record *record);
+uint64_t kept_outcomes_hash(const struct transactions *transactions);
+
+/* Call before a transaction is completed. Returns false if the call has to be repeated. */
+bool kept_outcomes_record(struct txn *txn);
 
 /* ---- txn_expiry.c -----------------------------------------------------------------------------*/
 

@@ -13,7 +13,6 @@
 enum {
     VALUE_VERSION = 1,         /* written; 0 has no tags, which a takeover needs */
     VALUE_BYTES_MAX = 1 << 20, /* more partitions are refused, so that an end can be written */
-    FOR_EVER_MS = INT32_MAX,   /* a time-out that never comes (KIP-939) */
 };
 
 /* ---- finding and making -----------------------------------------------------------------------*/
@@ -228,6 +227,10 @@ void transactions_apply(void *state, const struct coord_record *record)
     struct transaction_log_key key;
     struct transaction_log_value value;
     arena_reset(&t->scratch);
+    if (!record->control && coord_record_kind(record->key) == coord_kept_outcome_key.key) {
+        kept_outcomes_apply(t, record);
+        return;
+    }
     if (record->control || coord_record_kind(record->key) != coord_transaction_log_key.key ||
         !coord_decode(&coord_transaction_log_key, 0, record->key, &t->scratch, &key)) {
         return;
@@ -276,7 +279,7 @@ void transactions_apply(void *state, const struct coord_record *record)
 uint64_t transactions_hash(const void *state)
 {
     const struct transactions *t = state;
-    uint64_t sum = 0;
+    uint64_t sum = kept_outcomes_hash(t);
     map_each (node, &t->map) {
         const struct txn_id *id = container_of(node, struct txn_id, node);
         const struct txn *txn = id->txn;
@@ -378,8 +381,7 @@ enum kafka_error txn_append(struct transactions *t, struct text id, struct text 
 
 static void txn_got_id(struct producer_id_wait *wait, enum kafka_error error, int64_t id);
 
-/* The transaction has taken too long. */
-static void txn_abort(struct txn *txn)
+void txn_abort(struct txn *txn, const char *message)
 {
     struct txn_verdict v = txn_decide_abort(&txn->id->facts, txn->new_id);
     if (v.step == TXN_TAKE_ID) {
@@ -391,9 +393,7 @@ static void txn_abort(struct txn *txn)
     }
     txn->new_id = -1;
     diag_info(txn->all->log->diag, DIAG_COORD,
-              "a transaction took too long, and is aborted: its producer has ended, or needs a "
-              "longer transaction.timeout.ms transactional_id=%.*s timeout_ms=%" PRId32
-              " partitions=%zu",
+              "%s transactional_id=%.*s timeout_ms=%" PRId32 " partitions=%zu", message,
               TEXT_ARG(txn_id_name(txn->id)), txn->id->facts.timeout_ms, txn->n_partitions);
     if (txn_append(txn->all, txn_id_name(txn->id), TEXT_NULL, &v.next, NULL, 0) == KAFKA_NONE) {
         txn_advance(txn);
@@ -415,7 +415,8 @@ static void txn_time_is_up(struct timer *timer)
 {
     struct txn *txn = container_of(timer, struct txn, timer);
     if (txn->id->facts.state == TXN_ONGOING) {
-        txn_abort(txn);
+        txn_abort(txn, "a transaction took too long, and is aborted: its producer has ended, or "
+                       "needs a longer transaction.timeout.ms");
     } else {
         markers_send(txn);
     }
@@ -462,6 +463,7 @@ void transactions_loaded(void *state)
         id->ended_ns = loop_now_ns(t->log->loop); /* unknown after a takeover */
         if (id->txn != NULL) {
             id->txn->since_ns = id->ended_ns;
+            id->txn->may_span_deletion = true;
             txn_advance(id->txn);
         }
     }
@@ -471,7 +473,11 @@ void transactions_loaded(void *state)
 /* Its partitions need no markers: markers_send() finds out. */
 void transactions_topic_deleted(void *state, const struct image_topic *topic)
 {
-    (void)state, (void)topic;
+    struct transactions *t = state;
+    (void)topic;
+    list_each (it, &t->open) {
+        container_of(it, struct txn, link)->may_span_deletion = true;
+    }
 }
 
 /* ---- what tools see ---------------------------------------------------------------------------*/
@@ -606,6 +612,7 @@ void transactions_free(void *state)
         txn_id_free(t, container_of(node, struct txn_id, node));
     }
     map_release(&t->map);
+    free(t->outcomes.items);
     arena_release(&t->scratch);
     free(t);
 }

@@ -96,7 +96,8 @@ static void markers_complete(struct txn *txn)
     struct transactions *t = txn->all;
     struct text name = txn_id_name(txn->id);
     struct txn_facts next = txn_completed(&txn->id->facts);
-    if (txn_append(t, name, TEXT_NULL, &next, NULL, 0) != KAFKA_NONE) {
+    if (!kept_outcomes_record(txn) ||
+        txn_append(t, name, TEXT_NULL, &next, NULL, 0) != KAFKA_NONE) {
         markers_again(txn);
         return;
     }

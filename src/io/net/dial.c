@@ -1,8 +1,8 @@
 /* Outgoing connections: resolve the name off the loop, then try its addresses in turn.
  *
  * A numeric address needs no thread. An address that does not answer within 300 ms is dropped for
- * the next one; each further round doubles that time. While resolution is slow, an earlier address
- * of the name is tried.
+ * the next one; each further round doubles that time. While resolution is slow, or if it fails, an
+ * earlier address of the name is tried.
  *
  * `opened` and `closed` come in later steps, never from inside stream_connect(). A caller that
  * wants an overall timeout closes the stream itself. */
@@ -33,8 +33,9 @@ struct dial {
     struct addrinfo *fallback;    /* the fallback address, or NULL */
     struct timer timeout;         /* for the current address, or for resolution */
     unsigned round;
-    bool silent; /* an address has not answered in this round */
-    int error;   /* of resolution, or of the last attempt */
+    bool silent;    /* an address has not answered in this round */
+    int error;      /* of the last attempt */
+    int name_error; /* of resolution; it explains a failure better than an earlier address does */
 };
 
 static void dial_free(struct dial *dial)
@@ -126,7 +127,7 @@ static void attempt(struct stream *stream)
         }
     }
     if (!dial->resolving) {
-        stream_end(stream, dial->error);
+        stream_end(stream, dial->name_error != 0 ? dial->name_error : dial->error);
     }
 }
 
@@ -189,7 +190,7 @@ static void attempted(uv_poll_t *poll, int status, int events)
 static void resolve(struct work *work)
 {
     struct dial *dial = container_of(work, struct dial, work);
-    dial->error = address_resolve(dial->host, dial->port, 0, &dial->list);
+    dial->name_error = address_resolve(dial->host, dial->port, 0, &dial->list);
 }
 
 static void resolved(struct work *work)
@@ -201,10 +202,12 @@ static void resolved(struct work *work)
         return;
     }
     dial->next = dial->list;
-    if (dial->stream->polled && dial->list != NULL) { /* the fallback address gets one timeout */
+    if (!dial->stream->polled && dial->list == NULL && dial->fallback != NULL) {
+        dial->error = connect_to(dial->stream, dial->fallback);
+    }
+    if (dial->stream->polled) { /* the fallback address gets one timeout */
         timer_set_in(&dial->timeout, ATTEMPT_MS * NS_PER_MS);
-    } else if (!dial->stream->polled) {
-        timer_cancel(&dial->timeout);
+    } else {
         attempt(dial->stream);
     }
 }

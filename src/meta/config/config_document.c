@@ -138,7 +138,7 @@ void config_document(struct buf *out)
         "Settings have Kafka's names and, with [some exceptions](differences.md#defaults), Kafka's "
         "defaults. The [glossary](../glossary.md) explains terms such as bucket, journal, manifest "
         "and voter. This page is generated from `include/chronik/meta/config.def` by `ninja -C "
-        "build/release docs`.\n\n"
+        "build/check docs`.\n\n"
         "A node takes each value from the first source that sets it:\n\n"
         "1. the topic's own setting (`kafka-configs --entity-type topics`)\n"
         "2. the dynamic setting for this broker, and then for all brokers\n"

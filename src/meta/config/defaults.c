@@ -1,41 +1,28 @@
-/* The remembered defaults: which settings they are, and which of two values keeps more. */
+/* The remembered defaults: which settings they are, and when they stand in for a file. */
 #include <chronik/meta/defaults.h>
 
+#include <chronik/meta/deletes_more.h>
 #include <chronik/meta/features.h>
-
-/* A negative limit is none. */
-static bool limit_keeps_more(struct text a, struct text b)
-{
-    int64_t x, y;
-    return text_to_i64(a, &x) && text_to_i64(b, &y) && y >= 0 && (x < 0 || x > y);
-}
-
-/* Each of "compact" and "delete" keeps records that the other one removes. */
-static bool policy_keeps_more(struct text a, struct text b)
-{
-    return (config_list_has(b, "delete") && !config_list_has(a, "delete")) ||
-           (config_list_has(b, "compact") && !config_list_has(a, "compact"));
-}
-
-static bool switch_keeps_more(struct text a, struct text b)
-{
-    return text_is(a, "false") && text_is(b, "true");
-}
 
 static const struct default_row {
     const char *name;
     const char *of_topic; /* the setting that inherits it; NULL: none */
-    bool (*keeps_more)(struct text a, struct text b);
 } DEFAULT_ROWS[DEFAULTS_COUNT] = {
-    { "log.cleanup.policy", "cleanup.policy", policy_keeps_more },
-    { "log.retention.ms", "retention.ms", limit_keeps_more },
-    { "log.retention.bytes", "retention.bytes", limit_keeps_more },
-    { "log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms", limit_keeps_more },
-    { "log.cleaner.delete.retention.ms", "delete.retention.ms", limit_keeps_more },
-    { "log.cleaner.enable", NULL, switch_keeps_more },
-    { "offsets.retention.minutes", NULL, limit_keeps_more },
-    { "chronik.remote.undelete.ms", NULL, limit_keeps_more },
+    { "log.cleanup.policy", "cleanup.policy" },
+    { "log.retention.ms", "retention.ms" },
+    { "log.retention.bytes", "retention.bytes" },
+    { "log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms" },
+    { "log.cleaner.delete.retention.ms", "delete.retention.ms" },
+    { "log.cleaner.enable", NULL },
+    { "offsets.retention.minutes", NULL },
+    { "chronik.remote.undelete.ms", NULL },
 };
+
+static bool default_keeps_more(const struct default_row *row, struct text a, struct text b)
+{
+    return setting_deletes_more(text_of(row->of_topic != NULL ? row->of_topic : row->name), a, b) !=
+           0;
+}
 
 /* The topic's setting knows all names and units that a file may use. */
 static const struct config_def *default_def(const struct default_row *row)
@@ -68,7 +55,7 @@ const char *defaults_stand_in(const struct config_layers *layers, const char *na
     for (size_t i = 0; value != NULL && i < DEFAULTS_COUNT; i++) {
         const struct default_row *row = &DEFAULT_ROWS[i];
         if (strcmp(row->name, name) == 0 && !default_is_in(row, layers->file) &&
-            row->keeps_more(text_of(value), text_of(default_def(row)->value))) {
+            default_keeps_more(row, text_of(value), text_of(default_def(row)->value))) {
             return value;
         }
     }
@@ -162,7 +149,7 @@ size_t defaults_to_pin(const struct image *backup, const struct image_topic *top
         struct text old = default_value(row, &before, arena);
         struct text new = default_value(row, &after, arena);
         if (row->of_topic != NULL && !text_equal(old, new) &&
-            (row->keeps_more(old, new) || !default_is_in(row, file))) {
+            (default_keeps_more(row, old, new) || !default_is_in(row, file))) {
             ret_pins[n++] = (struct config_change){ text_of(row->of_topic), old };
         }
     }

@@ -2,34 +2,17 @@
 #include <chronik/meta/kept.h>
 
 #include <chronik/meta/adoption.h>
+#include <chronik/meta/deletes_more.h>
 
 static const char *const LOWERED_NAMES[LOWERED_SETTINGS] = { "retention.ms", "retention.bytes",
                                                              "cleanup.policy" };
 
-/* A negative limit is no limit. */
-static bool lowered_limit(int64_t before, int64_t after)
-{
-    return after >= 0 && (before < 0 || after < before);
-}
+_Static_assert((int)LOWERED_SETTINGS == (int)DELETING_SETTINGS, "the lists have the same size");
 
 size_t kept_find_lowered(const struct config_layers *before, const struct config_layers *after,
                          const char *ret_names[LOWERED_SETTINGS])
 {
-    struct topic_config old, new;
-    topic_config_resolve(before, &old);
-    topic_config_resolve(after, &new);
-    const bool is_lower[LOWERED_SETTINGS] = {
-        lowered_limit(old.log.retention_ms, new.log.retention_ms),
-        lowered_limit(old.log.retention_bytes, new.log.retention_bytes),
-        new.log.delete_old && !old.log.delete_old,
-    };
-    size_t n = 0;
-    for (size_t i = 0; i < LOWERED_SETTINGS; i++) {
-        if (is_lower[i]) {
-            ret_names[n++] = LOWERED_NAMES[i];
-        }
-    }
-    return n;
+    return layers_delete_more(before, after, DELETES_BY_RETENTION, ret_names);
 }
 
 static int64_t lowered_time_ms(const struct image *image, const char *key)

@@ -89,6 +89,7 @@ static const struct request_row {
                              "mirrors" },
     [META_MIRROR_RULES] = { decide_mirror_rules, .level = LEVEL_OF_MIRRORS, "mirrors" },
     [META_APPEND_EVENTS] = { decide_append_events, .level = LEVEL_OF_TEAMS, "audit events" },
+    [META_SET_HIDDEN] = { decide_set_hidden, .level = LEVEL_OF_HIDING, "hidden records" },
 };
 
 const struct wire_api *meta_request_schema(enum meta_request_kind kind)
@@ -342,9 +343,9 @@ void controller_elector(const struct controller *c, struct decision *d, struct e
 {
     struct config_layers layers = controller_layers(c);
     elector_init(ret_e, c->image, d->arena, &layers);
-    ret_e->ends = c->ends;
-    ret_e->n_ends = c->n_ends;
-    ret_e->ends_timed_out = c->ends_timed_out;
+    ret_e->ends = c->elections.ends;
+    ret_e->n_ends = c->elections.n_ends;
+    ret_e->ends_timed_out = c->elections.state == ELECTIONS_OVERDUE;
     for (size_t i = 0; i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
         const struct controller_node *node = controller_find_node(c, b->id);
@@ -388,8 +389,9 @@ void decision_add_changes(struct decision *d, int item, struct elector *e)
 
 void controller_add_changes(struct controller *c, struct decision *d, struct elector *e)
 {
-    c->election_due = c->election_due || e->waits;
-    c->hands_over = c->hands_over || e->hands_over;
+    if (e->outcome.awaits_ends) {
+        controller_want_election(c);
+    }
     if (e->limit > 0) {
         c->cursor = e->cursor;
     }
@@ -430,21 +432,31 @@ void controller_drop_node(struct controller *c, int32_t id)
 
 void controller_forget(struct controller *c)
 {
-    for (size_t i = 0; i < c->n_ends; i++) {
-        free(c->ends[i].items);
+    for (size_t i = 0; i < c->elections.n_ends; i++) {
+        free(c->elections.ends[i].items);
     }
     for (size_t i = 0; i < c->n_nodes; i++) {
         c->nodes[i].watch = (struct node_watch){ 0 };
     }
-    c->watched_ns = c->relieved_at = 0;
-    c->relief_due = c->relief_waits = false;
-    kafka_brokers_release(&c->kafka);
-    c->awaits_reports = false;
-    c->n_registrants = 0;
-    c->n_ends = 0;
-    c->voters_timed_out = c->ends_timed_out = c->balance_due = c->balance_soon = c->moves =
-        c->hands_over = false;
-    c->stop_due = c->election_due = true; /* an earlier controller may not have finished */
+    c->watch.judged_ns = 0;
+    kafka_brokers_release(&c->adoption.kafka);
+    c->adoption.awaits_reports = false;
+    c->formation.n_registrants = 0;
+    c->formation.voters_timed_out = false;
+    c->elections.n_ends = 0;
+    handovers_release(&c->balance.handovers);
+    c->balance = (struct controller_balance){ 0 };
+    c->relief = (struct controller_relief){ 0 };
+    c->moves.scan = SCAN_IDLE;
+    c->stops = SCAN_DUE; /* an earlier controller may not have finished */
+    c->elections.state = ELECTIONS_DUE;
+}
+
+void controller_want_election(struct controller *c)
+{
+    if (c->elections.state == ELECTIONS_IDLE) {
+        c->elections.state = ELECTIONS_DUE;
+    }
 }
 
 void controller_release(struct controller *c)
@@ -453,23 +465,24 @@ void controller_release(struct controller *c)
     free(c->bucket_fault);
     image_free(c->lost_image);
     free(c->nodes);
-    free(c->registrants);
-    free(c->ends);
-    free(c->reports);
+    free(c->formation.registrants);
+    free(c->elections.ends);
+    free(c->adoption.reports);
 }
 
 void controller_note_ends(struct controller *c, int32_t node,
                           const struct meta_broker_state_request *request)
 {
     size_t at = 0, n = (size_t)request->n_ends;
-    while (at < c->n_ends && c->ends[at].broker != node) {
+    while (at < c->elections.n_ends && c->elections.ends[at].broker != node) {
         at++;
     }
-    if (at == c->n_ends) {
-        c->ends = mem_grow(c->ends, &c->ends_cap, at + 1, sizeof *c->ends);
-        c->ends[c->n_ends++] = (struct log_ends){ .broker = node };
+    if (at == c->elections.n_ends) {
+        c->elections.ends =
+            mem_grow(c->elections.ends, &c->elections.ends_cap, at + 1, sizeof *c->elections.ends);
+        c->elections.ends[c->elections.n_ends++] = (struct log_ends){ .broker = node };
     }
-    struct log_ends *ends = &c->ends[at];
+    struct log_ends *ends = &c->elections.ends[at];
     size_t n_before = ends->epoch == request->epoch ? ends->n : 0, kept = 0;
     const struct controller_node *sender = controller_find_node(c, node);
     bool is_clean = sender != NULL && uuid_equal(&sender->clean_incarnation,

@@ -83,6 +83,66 @@ struct controller_report {
     const struct meta_report_directory_request *request;
 };
 
+/* ---- the state of each duty -------------------------------------------------------------------*/
+
+/* A duty that scans the partitions. */
+enum scan_state {
+    SCAN_IDLE,
+    SCAN_WAITS, /* it becomes due when a former leader may have learned of its successor */
+    SCAN_DUE,
+};
+
+struct controller_formation {
+    struct controller_registrant *registrants;
+    size_t n_registrants, registrants_cap;
+    bool voters_timed_out; /* form the cluster with the majority that has asked */
+};
+
+struct controller_adoption {
+    struct controller_report *reports;
+    size_t n_reports;
+    struct kafka_brokers kafka;
+    bool awaits_reports;      /* the first topics wait for adoption, so the voters must stay */
+    bool is_recovered;        /* the metadata stems from an unsafe recovery */
+    bool has_elected_unclean; /* of all partitions: the operator waits for no broker */
+};
+
+enum election_state {
+    ELECTIONS_IDLE,
+    ELECTIONS_DUE,     /* leaderless partitions may be waiting for an election */
+    ELECTIONS_OVERDUE, /* their grace period for missing reports is over */
+};
+
+struct controller_elections {
+    enum election_state state;
+    struct log_ends *ends; /* as brokers have reported them */
+    size_t n_ends, ends_cap;
+};
+
+struct controller_balance {
+    bool is_due;    /* a preferred leader election */
+    bool is_wanted; /* a replica has joined an ISR, so that election is due after a delay */
+    struct handovers handovers;
+};
+
+struct controller_moves {
+    enum scan_state scan;
+    int32_t *overdue; /* brokers that have been absent for too long (auto_reassign.c) */
+    size_t n_overdue;
+};
+
+/* The partitions that impaired brokers still have. */
+struct controller_relief {
+    enum scan_state scan;
+    uint64_t scanned_at; /* the image's index at the last scan */
+};
+
+/* Returns the state of a duty after a scan with this elector. */
+static inline enum scan_state scan_state_after(const struct elector *e, bool has_more)
+{
+    return has_more ? SCAN_DUE : e->outcome.awaits_former_leader ? SCAN_WAITS : SCAN_IDLE;
+}
+
 struct controller {
     const struct image *image; /* the applied image */
     int32_t node_id;
@@ -106,36 +166,20 @@ struct controller {
     size_t changes_max;              /* in one entry of controller_batch_elector(); 0: any number */
 
     /* Volatile state, which is lost when another node becomes the controller. */
-    struct controller_registrant *registrants;
-    size_t n_registrants, registrants_cap;
-    bool is_recovered;         /* the metadata stems from an unsafe recovery */
-    bool has_elected_unclean;  /* of all partitions: the operator waits for no broker */
-    bool voters_timed_out;     /* form the cluster with the majority that has asked */
     struct meta_quorum quorum; /* filled for DescribeQuorum */
-    struct controller_report *reports;
-    size_t n_reports;
-    bool awaits_reports; /* the first topics wait for their adoption, so the voters must stay */
-    struct kafka_brokers kafka;
-    struct log_ends *ends; /* as brokers have reported them */
-    size_t n_ends, ends_cap;
-    struct elector_cursor cursor; /* where the last batch has ended */
-    bool stop_due;                /* a stopping broker may have partitions left to hand over */
-    bool election_due;            /* leaderless partitions may be waiting for an election */
-    bool ends_timed_out;          /* their grace period for missing reports is over */
-    bool balance_due;             /* a preferred leader election is due */
-    bool balance_soon; /* a replica joined an in-sync set, so a balance may soon be due */
-    bool moves;        /* a scan for replicas to move is due */
-    bool hands_over;   /* a move waits until a departing leader has learned of its successor */
-    int32_t *overdue;  /* brokers that have been absent for too long (auto_reassign.c) */
-    size_t n_overdue;
-    uint64_t watched_ns;          /* when controller_watch() last ran; 0: never */
-    bool relief_due;              /* an impaired broker may have partitions left to give up */
-    bool relief_waits;            /* it stays in an ISR until it has learned of its successor */
-    uint64_t relieved_at;         /* the image's index at the last scan for such partitions */
-    int32_t slow_node;            /* the node that was last set aside as slow */
-    uint64_t slow_ns;             /* when it last was; 0: never */
-    uint64_t slowness_excused_ns; /* until then, no node is set aside as slow */
+    struct controller_formation formation;
+    struct controller_adoption adoption;
+    struct elector_cursor cursor; /* where the last batch of any duty has ended */
+    enum scan_state stops;        /* for the partitions that stopping brokers still have */
+    struct controller_elections elections;
+    struct controller_balance balance;
+    struct controller_moves moves;
+    struct controller_relief relief;
+    struct cluster_watch watch;
 };
+
+/* Makes the election of leaderless partitions due. A grace period that is over stays over. */
+void controller_want_election(struct controller *c);
 
 /* Clears the volatile state; call it when this node becomes the controller or ceases to be. */
 void controller_forget(struct controller *c);
@@ -381,8 +425,7 @@ bool controller_is_voter(const struct controller *c, int32_t id);
 bool controller_is_last_copy(const struct controller *c, const struct image_partition *p,
                              int32_t broker);
 
-/* Returns the broker that has the request's node address and directory path; -1 if there is
- * none. */
+/* Returns the broker that has the request's address and directory path; -1 if there is none. */
 int32_t controller_find_by_path(const struct controller *c,
                                 const struct meta_admit_node_request *request);
 
@@ -509,6 +552,13 @@ enum decide_result decide_set_authorities(struct controller *c, const void *requ
                                           struct decision *d, void *response);
 enum decide_result decide_change_quotas(struct controller *c, const void *request,
                                         struct decision *d, void *response);
+enum decide_result decide_set_hidden(struct controller *c, const void *request, struct decision *d,
+                                     void *response);
+
+/* Gives a topic that is created from a backup the hidden records of its tiered partitions. */
+void controller_inherit_hidden(struct decision *d, const struct image_topic *from,
+                               const struct command_create_partitions *created);
+
 enum decide_result decide_set_remote(struct controller *c, const void *request, struct decision *d,
                                      void *response);
 enum decide_result decide_purge_topic(struct controller *c, const void *request, struct decision *d,

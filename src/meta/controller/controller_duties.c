@@ -61,7 +61,7 @@ static bool others_may_have_ended_too(const struct controller *c)
 bool controller_prepare_fencing(struct controller *c, struct decision *d, struct elector *e)
 {
     elector_fence(e);
-    bool is_partial = e->is_partial;
+    bool is_partial = e->outcome.is_partial;
     for (size_t i = 0; is_partial && i < e->down.n; i++) {
         const struct image_broker *b = image_broker(c->image, e->down.ids[i]);
         const struct command_set_broker_state command = { .id = b->id,
@@ -108,7 +108,7 @@ static void fence_gone_brokers(struct controller *c, struct decision *d)
  * itself be `stopping` only because an earlier controller began to fence it with others. */
 static void relieve_stopping_brokers(struct controller *c, struct decision *d)
 {
-    if (!c->stop_due || controller_fencing_may_be_due(c)) {
+    if (c->stops != SCAN_DUE || controller_fencing_may_be_due(c)) {
         return;
     }
     for (size_t i = 0; d->n == 0 && i < image_broker_count(c->image); i++) {
@@ -120,7 +120,7 @@ static void relieve_stopping_brokers(struct controller *c, struct decision *d)
             controller_add_changes(c, d, &e);
         }
     }
-    c->stop_due = d->n > 0;
+    c->stops = d->n > 0 ? SCAN_DUE : SCAN_IDLE;
 }
 
 /* ---- electing ---------------------------------------------------------------------------------*/
@@ -149,16 +149,17 @@ static struct text explain_stall(struct arena *arena, const struct elector_stall
 static void elect_leaderless(struct controller *c, struct decision *d)
 {
     struct elector e;
-    if (!c->election_due) {
+    if (c->elections.state == ELECTIONS_IDLE) {
         return;
     }
     controller_batch_elector(c, d, &e);
     elector_elect_leaderless(&e);
-    if (!e.is_partial) {
-        c->election_due = c->ends_timed_out = false;
-        d->stall = e.stall.n_partitions > 0 ? explain_stall(d->arena, &e.stall) : TEXT_NULL;
+    if (!e.outcome.is_partial) {
+        c->elections.state = ELECTIONS_IDLE;
+        d->stall = e.outcome.stall.n_partitions > 0 ? explain_stall(d->arena, &e.outcome.stall)
+                                                    : TEXT_NULL;
     }
-    controller_add_changes(c, d, &e); /* sets `election_due` again if an election still waits */
+    controller_add_changes(c, d, &e); /* makes the duty due again if an election still waits */
 }
 
 /* ---- balance ----------------------------------------------------------------------------------*/
@@ -168,12 +169,12 @@ static void balance_leaders(struct controller *c, struct decision *d)
     enum { CHANGES_MAX = 1000 };
     struct config_layers layers = controller_layers(c);
     struct elector e;
-    if (!c->balance_due || !config_bool(&layers, SETTING_AUTO_LEADER_REBALANCE_ENABLE)) {
+    if (!c->balance.is_due || !config_bool(&layers, SETTING_AUTO_LEADER_REBALANCE_ENABLE)) {
         return;
     }
     controller_batch_elector(c, d, &e);
-    elector_balance(&e, CHANGES_MAX);
-    c->balance_due = e.n == CHANGES_MAX;
+    elector_balance(&e, &c->balance.handovers, CHANGES_MAX);
+    c->balance.is_due = e.n == CHANGES_MAX;
     controller_add_changes(c, d, &e);
 }
 

@@ -33,6 +33,7 @@ enum command_kind {
     COMMAND_SET_MIRRORED = 28,
     COMMAND_APPEND_EVENTS = 29,
     COMMAND_SET_IMPAIRMENT = 30,
+    COMMAND_SET_HIDDEN = 31,
 };
 
 /* Values of command_change_partitions that leave a field unchanged. */

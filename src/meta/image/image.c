@@ -27,6 +27,7 @@ void image_free_topic(struct image_topic *topic)
         free(topic->partitions[i].directories);
         free(topic->partitions[i].remote);
         free(topic->partitions[i].mirror);
+        free(topic->partitions[i].hidden);
     }
     config_set_release(&topic->configs);
     layout_release(&TOPIC_LAYOUT, topic);

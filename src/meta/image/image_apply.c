@@ -247,6 +247,7 @@ static struct apply_result (*const APPLY[])(struct image *image, const void *bod
     [COMMAND_SET_MIRRORED] = image_apply_set_mirrored,
     [COMMAND_APPEND_EVENTS] = apply_append_events,
     [COMMAND_SET_IMPAIRMENT] = image_apply_set_impairment,
+    [COMMAND_SET_HIDDEN] = image_apply_set_hidden,
 };
 
 /* The commands that always count for image_revision(). */

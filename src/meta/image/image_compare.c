@@ -17,6 +17,7 @@ static bool partition_equal(const struct image_partition *a, const struct image_
 {
     return a->epoch == b->epoch && a->leader_epoch == b->leader_epoch && a->leader == b->leader &&
            (a->remote ? a->remote->version : 0) == (b->remote ? b->remote->version : 0) &&
+           hidden_equal(image_hidden_of(a), image_hidden_of(b)) &&
            ids_equal(a->replicas, a->n_replicas, b->replicas, b->n_replicas) &&
            ids_equal(a->isr, a->n_isr, b->isr, b->n_isr);
 }

@@ -93,9 +93,8 @@ static void encoder_put_part(const struct image_encoder *e, const struct image_t
         return;
     }
     struct image_state_partition partition;
-    struct image_state_remote remote;
-    struct image_state_mirrored mirror;
-    image_partition_to_state(&topic->partitions[index], &remote, &mirror, &partition);
+    struct partition_parts parts;
+    image_partition_to_state(&topic->partitions[index], &parts, &partition);
     wire_encode(e->partition_schema, e->version, true, &partition, to);
 }
 

@@ -73,6 +73,9 @@ void image_forget_leader(const struct image *image, struct image_partition *p)
     p->last_leader = p->leader >= 0 ? p->leader : p->last_leader;
     p->leader = -1;
     p->recovery = IMAGE_UNDECIDED;
+    if (p->hidden != NULL) {
+        hidden_forget_times(p->hidden);
+    }
     image_set_lists(p, (struct id_list){ p->replicas, p->n_replicas }, (struct id_list){ NULL, 0 },
                     (struct id_list){ eligible, n }, (struct id_list){ p->adding, p->n_adding },
                     (struct id_list){ p->removing, p->n_removing });

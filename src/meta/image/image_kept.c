@@ -9,6 +9,8 @@
 
 #include <chronik/base/states.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/mirror.h>
+#include <chronik/meta/stray_restore.h>
 
 static const struct state KEPT_STATES[] = {
     [KEPT_WAITING] = { "waiting",
@@ -76,6 +78,41 @@ const struct image_topic *image_restoring_topic(const struct image *image,
         }
     }
     return NULL;
+}
+
+bool kept_was_recopied(const struct image_topic *deleted)
+{
+    return deleted->mirror_state != MIRROR_NONE && deleted->mirror_state < MIRROR_STOPPING;
+}
+
+static bool kept_has_refilled(const struct image_topic *copy)
+{
+    for (int32_t i = 0; i < copy->n_partitions; i++) {
+        if (copy->partitions[i].mirror != NULL && copy->partitions[i].mirror->is_refilling) {
+            return false;
+        }
+    }
+    return copy->mirror_state != MIRROR_NONE;
+}
+
+/* The mark of a copy outlasts a failover and the copy's deletion. */
+bool image_kept_awaits_refill(const struct image *image, const struct image_topic *deleted)
+{
+    if (deleted->fate != KEPT_WAITING || !kept_was_recopied(deleted)) {
+        return false;
+    }
+    const struct image_topic *live = image_topic(image, text_of(deleted->name));
+    if (live != NULL && live->mirror_state != MIRROR_NONE) {
+        return !kept_has_refilled(live);
+    }
+    for (size_t i = image_kept_count(image); i-- > 0;) {
+        const struct image_topic *copy = image_kept_at(image, i);
+        if (copy->deleted_ms > deleted->deleted_ms && strcmp(copy->name, deleted->name) == 0 &&
+            kept_has_refilled(copy)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- the two lists ----------------------------------------------------------------------------*/
@@ -170,15 +207,20 @@ void image_forget_objects(struct image *image, struct image_topic *deleted)
 
 bool image_may_restore(const struct image *image, const struct command_create_partitions *c)
 {
+    if (restore_is_from_logs(&c->made->restored_from)) {
+        return image_level(image) >= LEVEL_OF_CHECKED_RESTORES;
+    }
     const struct image_topic *deleted = kept_find(image, &c->made->restored_from);
     return kept_may_become(deleted, KEPT_RESTORING) && deleted->n_partitions == c->n_partitions;
 }
 
 void image_begin_restore(struct image *image, const struct image_topic *topic)
 {
-    struct image_topic *deleted = kept_find(image, &topic->restored_from);
-    check(kept_may_become(deleted, KEPT_RESTORING));
-    deleted->fate = KEPT_RESTORING;
+    if (image_topic_is_undeletion(topic)) {
+        struct image_topic *deleted = kept_find(image, &topic->restored_from);
+        check(kept_may_become(deleted, KEPT_RESTORING));
+        deleted->fate = KEPT_RESTORING;
+    }
 }
 
 /* The grace period begins anew, since the restore may have outlasted it. */
@@ -221,15 +263,18 @@ struct apply_result image_apply_fate(struct image *image, const struct command_p
 {
     struct image_topic *topic = image_find_topic(image, &c->topic_id);
     bool opens = c->fate == KEPT_RESTORED && topic != NULL;
-    struct image_topic *deleted = kept_find(image, opens ? &topic->restored_from : &c->topic_id);
-    if (deleted == NULL || (!opens && c->fate != KEPT_DROPPED)) {
-        return (struct apply_result){ .error = KAFKA_UNKNOWN_TOPIC_ID };
+    if (!opens || !restore_is_from_logs(&topic->restored_from)) {
+        struct image_topic *deleted =
+            kept_find(image, opens ? &topic->restored_from : &c->topic_id);
+        if (deleted == NULL || (!opens && c->fate != KEPT_DROPPED)) {
+            return (struct apply_result){ .error = KAFKA_UNKNOWN_TOPIC_ID };
+        }
+        if (!kept_may_become(deleted, (enum kept_fate)c->fate)) {
+            return (struct apply_result){ .error = KAFKA_POLICY_VIOLATION };
+        }
+        deleted->fate = c->fate;
+        deleted->is_purging |= !opens;
     }
-    if (!kept_may_become(deleted, (enum kept_fate)c->fate)) {
-        return (struct apply_result){ .error = KAFKA_POLICY_VIOLATION };
-    }
-    deleted->fate = c->fate;
-    deleted->is_purging |= !opens;
     if (opens) {
         image_topic_changing(image, topic);
         topic->restored_from = UUID_ZERO;

@@ -59,6 +59,10 @@ void image_undelete(struct image *image, struct image_topic *topic)
 {
     struct image_topic *deleted = image_find_undeletable(image, &topic->remote_id);
     image_swap_objects(topic, deleted);
+    for (int32_t i = 0; i < topic->n_partitions; i++) { /* the objects have the same epochs */
+        const struct image_hidden *hidden = deleted->partitions[i].hidden;
+        topic->partitions[i].hidden = hidden != NULL ? mem_dup(hidden, sizeof *hidden) : NULL;
+    }
     if (deleted->fate == KEPT_WAITING && deleted->deleted_ms > 0) {
         deleted->fate = KEPT_RESTORED; /* from the bucket alone */
     }

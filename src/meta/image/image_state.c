@@ -49,8 +49,8 @@ static void image_state_put_mirrored(const struct image_mirrored *from,
     MIRRORED_FIELDS(COPY_FIELD, NO_ARRAY)
 }
 
-void image_partition_to_state(const struct image_partition *from, struct image_state_remote *remote,
-                              struct image_state_mirrored *mirror, struct image_state_partition *to)
+void image_partition_to_state(const struct image_partition *from, struct partition_parts *parts,
+                              struct image_state_partition *to)
 {
     *to = (struct image_state_partition){
         .replicas = from->replicas,
@@ -68,12 +68,16 @@ void image_partition_to_state(const struct image_partition *from, struct image_s
     };
     PARTITION_FIELDS(COPY_FIELD, NO_ARRAY)
     if (from->remote != NULL) {
-        image_state_put_remote(from->remote, remote);
-        to->remote = remote;
+        image_state_put_remote(from->remote, &parts->remote);
+        to->remote = &parts->remote;
     }
     if (from->mirror != NULL) {
-        image_state_put_mirrored(from->mirror, mirror);
-        to->mirror = mirror;
+        image_state_put_mirrored(from->mirror, &parts->mirror);
+        to->mirror = &parts->mirror;
+    }
+    if (from->hidden != NULL) {
+        HIDDEN_EXPORT(&parts->hidden, from->hidden);
+        to->hidden = &parts->hidden;
     }
 }
 
@@ -93,13 +97,12 @@ static void put_deleted_topic(struct arena *arena, const struct image_topic *t,
                               struct image_state_topic *to)
 {
     size_t n = (size_t)t->n_partitions;
-    struct image_state_remote *ranges = arena_alloc_array(arena, n, sizeof *ranges);
-    struct image_state_mirrored *mirrors = arena_alloc_array(arena, n, sizeof *mirrors);
+    struct partition_parts *parts = arena_alloc_array(arena, n, sizeof *parts);
     image_topic_to_state(t, arena, to);
     to->partitions = arena_alloc_array(arena, n, sizeof *to->partitions);
     to->n_partitions = t->n_partitions;
     for (size_t i = 0; i < n; i++) {
-        image_partition_to_state(&t->partitions[i], &ranges[i], &mirrors[i], &to->partitions[i]);
+        image_partition_to_state(&t->partitions[i], &parts[i], &to->partitions[i]);
     }
 }
 
@@ -328,7 +331,9 @@ static bool get_partition(const struct image_state_partition *from, struct image
     }
     to->remote = from->remote != NULL ? image_state_get_remote(from->remote) : NULL;
     to->mirror = from->mirror != NULL ? image_state_get_mirrored(from->mirror) : NULL;
+    to->hidden = from->hidden != NULL ? image_hidden_from_state(from->hidden) : NULL;
     return (to->remote == NULL || image_remote_is_valid(to->remote)) &&
+           (to->hidden == NULL || hidden_is_valid(to->hidden)) &&
            (to->mirror == NULL || image_mirrored_is_valid(to->mirror));
 }
 

@@ -128,6 +128,18 @@ static uint64_t tally_hash_mirrored(uint64_t seed, const struct image_mirrored *
     return hash_bytes(seed, bytes, sizeof bytes);
 }
 
+static uint64_t tally_hash_hidden(uint64_t seed, const struct image_hidden *h)
+{
+    const int64_t fields[] = { h->version, h->epoch, h->released, h->held_ms };
+    for (size_t i = 0; i < countof(fields); i++) {
+        seed = hash_u64(seed, (uint64_t)fields[i]);
+    }
+    for (int32_t i = 0; i < h->n_steps; i++) {
+        seed = hash_u64(hash_u64(seed, (uint64_t)h->ends[i]), (uint64_t)h->since_ms[i]);
+    }
+    return hash_bytes(seed, &h->holder, sizeof h->holder);
+}
+
 static uint8_t *tally_put_list(uint8_t *to, const int32_t *numbers, uint8_t n)
 {
     *to++ = n;
@@ -162,6 +174,9 @@ static uint64_t tally_hash_partition(const struct image_topic *topic, int32_t in
     }
     if (p->mirror != NULL) {
         hash = tally_hash_mirrored(hash, p->mirror);
+    }
+    if (p->hidden != NULL) {
+        hash = tally_hash_hidden(hash, p->hidden);
     }
     return p->remote != NULL ? tally_hash_remote(hash, p->remote) : hash;
 }

@@ -9,7 +9,9 @@
 #include <chronik/base/list.h>
 #include <chronik/meta/command.h>
 #include <chronik/meta/config.h>
+#include <chronik/meta/hidden.h>
 #include <chronik/meta/image.h>
+#include <chronik/meta/state.h>
 #include <chronik/meta/kept.h>
 #include <chronik/meta/mirror.h>
 #include <chronik/meta/trail.h>
@@ -177,6 +179,7 @@ void image_skip_history_of(struct image *image, struct image_broker *b);
 
 /* image_remote.c: the commands of tiered storage, and the validation of a remote range. */
 struct apply_result image_apply_set_remote(struct image *image, const void *body);
+struct apply_result image_apply_set_hidden(struct image *image, const void *body);
 struct apply_result image_apply_purge_topic(struct image *image, const void *body);
 struct apply_result image_apply_set_restore(struct image *image, const void *body);
 bool image_remote_is_valid(const struct image_remote *remote);
@@ -219,16 +222,17 @@ void image_disown_rule(struct image *image, const struct acl_rule *rule);
 /* image_state.c: fill a snapshot's records with views into the image. The state is left without
  * `topics`, and a topic without `partitions`. `remote` and `mirror` are room for those parts. */
 struct image_state;
-struct image_state_topic;
-struct image_state_partition;
-struct image_state_remote;
-struct image_state_mirrored;
+struct partition_parts { /* the memory of a partition's optional structs */
+    struct image_state_remote remote;
+    struct image_state_mirrored mirror;
+    struct image_state_hidden hidden;
+};
 void image_to_state(const struct image *image, struct arena *arena, struct image_state *to);
 void image_topic_to_state(const struct image_topic *t, struct arena *arena,
                           struct image_state_topic *to);
-void image_partition_to_state(const struct image_partition *from, struct image_state_remote *remote,
-                              struct image_state_mirrored *mirror,
+void image_partition_to_state(const struct image_partition *from, struct partition_parts *parts,
                               struct image_state_partition *to);
+struct image_hidden *image_hidden_from_state(const struct image_state_hidden *from);
 void image_encode_without_topics(const struct image *image, struct buf *to);
 
 /* Returns NULL if the record is invalid. */

@@ -20,7 +20,7 @@ static const char *const REASONS[] = {
 
 static void auto_reassign_request(struct meta *meta)
 {
-    meta->controller.moves = true;
+    meta->controller.moves.scan = SCAN_DUE;
     meta_controller_recheck(meta);
 }
 
@@ -61,12 +61,12 @@ static void find_overdue(struct meta *meta, uint64_t now)
     struct config_layers layers = controller_layers(c);
     uint64_t limit_ns = ms_to_ns(config_number(&layers, SETTING_CHRONIK_REPLICA_REPLACE_MS));
     uint64_t next = UINT64_MAX;
-    c->overdue = mem_realloc_array(c->overdue, m->n_absences, sizeof *c->overdue);
-    c->n_overdue = 0;
+    c->moves.overdue = mem_realloc_array(c->moves.overdue, m->n_absences, sizeof *c->moves.overdue);
+    c->moves.n_overdue = 0;
     for (size_t i = 0; i < m->n_absences && limit_ns > 0; i++) {
         uint64_t due = m->absences[i].since_ns + limit_ns;
         if (due <= now) {
-            c->overdue[c->n_overdue++] = m->absences[i].broker;
+            c->moves.overdue[c->moves.n_overdue++] = m->absences[i].broker;
         } else {
             next = min_u64(next, due);
         }
@@ -111,17 +111,16 @@ void auto_reassign_stop(struct meta *meta)
     timer_cancel(&m->overdue);
     free(m->absences);
     free(m->drained_logged);
-    free(meta->controller.overdue);
-    meta->controller.overdue = NULL;
-    meta->controller.n_overdue = 0;
+    free(meta->controller.moves.overdue);
+    meta->controller.moves.overdue = NULL;
+    meta->controller.moves.n_overdue = 0;
     *m = (struct auto_reassign){ 0 };
     auto_reassign_init(meta);
 }
 
 void auto_reassign_progress(struct meta *meta)
 {
-    if (meta->controller.hands_over) {
-        meta->controller.hands_over = false;
+    if (meta->controller.moves.scan == SCAN_WAITS) {
         auto_reassign_request(meta);
     }
 }

@@ -19,7 +19,8 @@
  *                replica is empty and waits to be added; 34 size uint64 of all logs; 42 vitals.
  *                Older releases omit the vitals, or only observers reply, with the first field
  *   vitals       0 room uint8, 1 disk_ms uint32, 5 loop_ms uint32, 9 written_kb uint32; 13 for each
- *                of two links its peer int32, delay_ms uint32, and uint8 1: it is broken
+ *                of two links its peer int32, delay_ms uint32, and uint8 1: it is broken; 31 a
+ *                saturated peer int32, -1 if none. Release 1.1.0 omits the last field
  *   deposit      1 step uint8, 2 wait in ms uint64; 10 term, 18 vote, 26 term and 34 index of the
  *                last entry, all uint64
  *
@@ -129,12 +130,13 @@ static void put_vitals(uint8_t *to, const struct vitals *v)
         store_be32(link + 4, v->links[i].delay_ms);
         link[8] = v->links[i].is_broken;
     }
+    store_be32(to + VITALS_BYTES, v->has_saturated_peer ? (uint32_t)v->saturated_peer : UINT32_MAX);
 }
 
 void meta_send_heartbeat_reply(struct meta *meta, int32_t peer)
 {
     struct chain frame = { 0 };
-    uint8_t *to = chain_reserve(&frame, REPLY_BYTES + VITALS_BYTES);
+    uint8_t *to = chain_reserve(&frame, REPLY_BYTES + VITALS_BYTES + 4);
     to[0] = FRAME_HEARTBEAT_REPLY;
     store_be64(to + 1, image_index(meta->image));
     store_be64(to + 9, meta->replica.node != NULL ? meta->replica.config.id : 0);
@@ -328,7 +330,7 @@ static int receive_heartbeat(struct meta *meta, struct meta_peer *peer, struct b
     return 0;
 }
 
-static struct vitals take_vitals(const uint8_t *from)
+static struct vitals take_vitals(const uint8_t *from, size_t len)
 {
     struct vitals v = { .room = (enum vitals_room)min_u64(from[0], VITALS_ROOM_NO_DESCRIPTORS),
                         .disk_ms = load_be32(from + 1),
@@ -339,6 +341,8 @@ static struct vitals take_vitals(const uint8_t *from)
         v.links[i] =
             (struct vitals_link){ (int32_t)load_be32(link), load_be32(link + 4), link[8] != 0 };
     }
+    v.saturated_peer = len >= VITALS_BYTES + 4 ? (int32_t)load_be32(from + VITALS_BYTES) : -1;
+    v.has_saturated_peer = v.saturated_peer >= 0;
     return v;
 }
 
@@ -358,7 +362,7 @@ static int receive_heartbeat_reply(struct meta *meta, struct meta_peer *peer, st
         node->disk_logs = load_be64(frame.data + 34);
     }
     if (frame.len >= REPLY_BYTES + VITALS_BYTES) {
-        node->watch.vitals = take_vitals(frame.data + REPLY_BYTES);
+        node->watch.vitals = take_vitals(frame.data + REPLY_BYTES, frame.len - REPLY_BYTES);
         node->watch.reported_ns = loop_now_ns(meta->loop);
     }
     if (node->applied >= image_index(meta->image)) {

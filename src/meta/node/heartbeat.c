@@ -22,7 +22,7 @@ static void heartbeat_watch(struct meta *meta)
 {
     struct controller *c = &meta->controller;
     const struct image_broker *self = image_broker(meta->image, meta->node_id);
-    bool is_relieved = !c->relief_due; /* the watch sets it again after any change */
+    bool is_relieved = c->relief.scan != SCAN_DUE; /* any change makes the scan due again */
     c->now_ns = loop_now_ns(meta->loop);
     if (controller_watch(c, meta->liveness.session_ns)) {
         meta_controller_recheck(meta);
@@ -30,6 +30,12 @@ static void heartbeat_watch(struct meta *meta)
     if (self != NULL && self->impairment != IMPAIRMENT_NONE && is_relieved) {
         meta_resign_to_unimpaired(meta);
     }
+}
+
+bool meta_node_is_saturated(const struct meta *meta, int32_t id)
+{
+    const struct controller_node *node = controller_find_node(&meta->controller, id);
+    return node != NULL && watch_holds_producers_back(&meta->controller, &node->watch);
 }
 
 void meta_note_vitals(struct meta *meta, const struct vitals *vitals)

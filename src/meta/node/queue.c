@@ -40,21 +40,21 @@ static void queue_voters_timed_out(struct timer *timer)
         timer_set_at(timer, meta->queue.held_until_ns);
         return;
     }
-    meta->controller.voters_timed_out = true;
+    meta->controller.formation.voters_timed_out = true;
     meta_controller_recheck(meta);
 }
 
 static void queue_ends_timed_out(struct timer *timer)
 {
     struct meta *meta = container_of(timer, struct meta, queue.ends_timeout);
-    meta->controller.ends_timed_out = true;
+    meta->controller.elections.state = ELECTIONS_OVERDUE;
     meta_controller_recheck(meta);
 }
 
 static void balance(struct meta *meta)
 {
     meta->queue.is_balance_late = false;
-    meta->controller.balance_due = true;
+    meta->controller.balance.is_due = true;
     meta_controller_recheck(meta);
 }
 
@@ -338,12 +338,13 @@ void meta_controller_applied(struct meta *meta, uint64_t index)
 static void gather_reports(struct meta *meta)
 {
     struct controller *c = &meta->controller;
-    c->n_reports = 0;
+    c->adoption.n_reports = 0;
     list_each (it, &meta->queue.list) {
         const struct queued_request *a = container_of(it, struct queued_request, link);
         if (a->kind == META_REPORT_DIRECTORY) {
-            c->reports = mem_realloc_array(c->reports, c->n_reports + 1, sizeof *c->reports);
-            c->reports[c->n_reports++] =
+            c->adoption.reports = mem_realloc_array(c->adoption.reports, c->adoption.n_reports + 1,
+                                                    sizeof *c->adoption.reports);
+            c->adoption.reports[c->adoption.n_reports++] =
                 (struct controller_report){ .node = a->id.node, .request = a->message };
         }
     }
@@ -352,20 +353,20 @@ static void gather_reports(struct meta *meta)
 bool meta_adoption_plan(struct meta *meta, struct text path, struct node_plan *plan)
 {
     struct controller *c = &meta->controller;
-    if (kafka_brokers_are_awaited(&c->kafka)) {
+    if (kafka_brokers_are_awaited(&c->adoption.kafka)) {
         gather_reports(meta); /* reports may have come or expired since the last decision */
         kafka_brokers_update(c);
     }
-    if (kafka_brokers_are_awaited(&c->kafka)) {
+    if (kafka_brokers_are_awaited(&c->adoption.kafka)) {
         kafka_brokers_plan(c, path, plan);
     }
-    return kafka_brokers_are_awaited(&c->kafka);
+    return kafka_brokers_are_awaited(&c->adoption.kafka);
 }
 
 bool meta_adoption_awaits(struct meta *meta, const struct image_broker *broker)
 {
     const struct controller *c = &meta->controller;
-    if (!meta->role.ready || !c->awaits_reports || c->kafka.image != NULL ||
+    if (!meta->role.ready || !c->adoption.awaits_reports || c->adoption.kafka.image != NULL ||
         image_topic_count(meta->image) > 0) {
         return false;
     }
@@ -375,7 +376,7 @@ bool meta_adoption_awaits(struct meta *meta, const struct image_broker *broker)
 
 void meta_adoption_give_up(struct meta *meta)
 {
-    kafka_brokers_give_up(&meta->controller.kafka);
+    kafka_brokers_give_up(&meta->controller.adoption.kafka);
     meta_controller_recheck(meta);
 }
 
@@ -411,20 +412,28 @@ static bool is_confirmed(const struct meta *meta, const struct queued_request *a
     return meta->peers.n_voters < 2 || meta->queue.confirmed_ns >= asked->came_ns;
 }
 
+/* Every decision begins here, for a request as for a duty, so that the controller has its time. */
+static void queue_begin_decision(struct meta *meta, struct decision *d, struct arena *arena,
+                                 const struct command_id *id, size_t n_items)
+{
+    meta->controller.now_ns = loop_now_ns(meta->loop);
+    meta->controller.wall_ms = loop_wall_ms(meta->loop);
+    meta->controller.adoption.is_recovered = lineage_of(meta->role.term) > 0;
+    decision_init(d, arena, id, n_items);
+}
+
 static enum decide_result queue_decide(struct meta *meta, struct queued_request *asked)
 {
     struct arena *arena = asked->local ? &asked->local->arena : &asked->arena;
     struct decision d;
     void *response;
-    decision_init(&d, arena, &asked->id, meta_request_items(asked->kind, asked->message));
+    queue_begin_decision(meta, &d, arena, &asked->id,
+                         meta_request_items(asked->kind, asked->message));
     if (asked->kind == META_REPORT_DIRECTORY) {
         gather_reports(meta);
     } else if (asked->kind == META_DESCRIBE_QUORUM) {
         meta_quorum_update_controller(meta);
     }
-    meta->controller.now_ns = loop_now_ns(meta->loop);
-    meta->controller.wall_ms = loop_wall_ms(meta->loop);
-    meta->controller.is_recovered = lineage_of(meta->role.term) > 0;
     enum decide_result result =
         controller_decide(&meta->controller, asked->kind, asked->message, &d, &response);
     bool must_confirm = d.n == 0 && !is_confirmed(meta, asked);
@@ -469,7 +478,7 @@ static void run_controller_duties(struct meta *meta)
         struct arena arena;
         struct decision d;
         arena_init(&arena, 0);
-        decision_init(&d, &arena, &id, 0);
+        queue_begin_decision(meta, &d, &arena, &id, 0);
         controller_decide_duty(&meta->controller, &d);
         if (d.n == 0) {
             meta->queue.duties_generation = meta->queue.generation;
@@ -527,15 +536,15 @@ void meta_controller_work(struct meta *meta)
 
         /* Schedule the work that decisions have left for later. */
         struct controller *c = &meta->controller;
-        if (c->election_due && !timer_is_set(&meta->queue.ends_timeout)) {
-            timer_set_in(&meta->queue.ends_timeout, WAIT_TIMEOUT_S * NS_PER_S);
-        } else if (!c->election_due) {
+        if (c->elections.state == ELECTIONS_IDLE) {
             timer_cancel(&meta->queue.ends_timeout);
+        } else if (!timer_is_set(&meta->queue.ends_timeout)) {
+            timer_set_in(&meta->queue.ends_timeout, WAIT_TIMEOUT_S * NS_PER_S);
         }
-        if (c->balance_soon) {
+        if (c->balance.is_wanted) {
             schedule_balance_soon(meta);
         }
-        c->balance_soon = false;
+        c->balance.is_wanted = false;
 
         auto_reassign_work(meta);
     }

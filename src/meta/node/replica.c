@@ -123,8 +123,9 @@ static const struct raft_host HOST = {
 
 struct replica_token {
     struct raft_promises promises;
-    uint64_t path_hash; /* of the directory that has used the token first; 0: unknown */
-    uint64_t last_run;  /* see meta_last_run() */
+    uint64_t path_hash;  /* of the directory that has used the token first; 0: unknown */
+    uint64_t last_run;   /* see meta_last_run() */
+    uint64_t last_place; /* see meta_last_place() */
 };
 
 _Static_assert(sizeof(struct replica_token) <= TOKEN_BYTES, "the promises fit into a token");
@@ -171,6 +172,23 @@ void meta_save_run(const struct meta *meta, uint64_t run)
     struct replica_token *token = replica_borrow_token(meta);
     if (token != NULL) {
         token->last_run = run;
+    }
+    token_unmap(token);
+}
+
+uint64_t meta_last_place(const struct meta *meta)
+{
+    struct replica_token *token = replica_borrow_token(meta);
+    uint64_t place = token != NULL ? token->last_place : 0;
+    token_unmap(token);
+    return place;
+}
+
+void meta_save_place(const struct meta *meta, uint64_t place)
+{
+    struct replica_token *token = replica_borrow_token(meta);
+    if (token != NULL) {
+        token->last_place = place;
     }
     token_unmap(token);
 }

@@ -204,7 +204,7 @@ static bool reconfig_take_step(struct meta *meta)
     struct voter_plan k = { 0 };
     if (!meta_runs(meta) || !meta->role.ready || image_level(meta->image) < LEVEL_OF_VOTERS ||
         !raft_node_members_committed(meta->replica.node) ||
-        (meta->controller.awaits_reports && image_topic_count(meta->image) == 0)) {
+        (meta->controller.adoption.awaits_reports && image_topic_count(meta->image) == 0)) {
         return false;
     }
     k.n_members = raft_node_members(meta->replica.node, k.members);

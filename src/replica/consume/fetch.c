@@ -6,6 +6,10 @@
  * time-out. What was read stays collected in the entries, so that a change costs one more read of
  * what is new.
  *
+ * A read may end before the limits, as at the end of a segment. So an entry is read again until it
+ * has no further records, or until a read is empty, which shows that the next batch does not fit.
+ * A fetch that leaves records behind in this way does not wait for min_bytes.
+ *
  * A read from the bucket may wait for memory that the same response holds. So it reserves no part
  * of the response, and is cancelled when the fetch has enough records. */
 #include <chronik/replica/fetch.h>
@@ -78,8 +82,8 @@ static enum kafka_error fetch_check_offset(const struct partition *p, struct fet
 {
     int32_t last = entry->last_fetched_epoch, epoch = last;
     int64_t end = log_end(p->log);
-    if (entry->offset < log_start_offset(p->log)) {
-        return KAFKA_OFFSET_OUT_OF_RANGE;
+    if (entry->offset < log_visible_start(p->log)) {
+        return hidden_may_be_outdated(p) ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_OFFSET_OUT_OF_RANGE;
     }
     /* The metadata may be older than a deletion of records in the bucket. */
     if (entry->offset < log_local_start(p->log) && p->role == PARTITION_FOLLOWER &&
@@ -94,7 +98,7 @@ static enum kafka_error fetch_check_offset(const struct partition *p, struct fet
     }
     /* The leader may have the position. A client that takes this node for the leader would reset
      * its offset after OFFSET_OUT_OF_RANGE. */
-    if (fetch_may_lack_records(p) || !replicas_are_sure(p->replicas)) {
+    if (fetch_may_lack_records(p) || !partition_is_sure(p)) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (epoch < 0) {
@@ -135,8 +139,9 @@ static struct partition *fetch_admit(struct fetch *fetch, struct fetch_entry *en
     error = fetch->any_replica ? partition_check_replica(p, entry->leader_epoch)
                                : partition_check_leader(p, entry->leader_epoch);
     if (error == KAFKA_NONE) {
-        bool is_sent_away = fetch->is_refused || p->replicas->is_outdated ||
-                            (p->replicas->is_set_aside && p->role == PARTITION_FOLLOWER);
+        enum node_service read =
+            p->role == PARTITION_FOLLOWER ? SERVES_FOLLOWER_READS : SERVES_READS;
+        bool is_sent_away = fetch->is_refused || !replicas_serve(p->replicas, read);
         error = is_sent_away ? KAFKA_NOT_LEADER_OR_FOLLOWER : fetch_check_offset(p, entry);
     }
     if (error != KAFKA_NONE) {
@@ -272,13 +277,14 @@ static void fetch_read_done(struct log_read *read, int error)
 }
 
 /* Reads an entry while there is no memory for the fetch: only records that are in the
- * tail and fit into a small response. A response that is larger already is sent as it is. */
+ * tail and fit into a small response. A response that is larger already, or that has only a part
+ * of the entry's records, is sent as it is. */
 static void fetch_read_small(struct fetch *fetch, struct fetch_entry *entry, uint64_t own)
 {
     struct log *log = entry->watch.partition->log;
     struct log_read *read = &entry->read;
     uint64_t used = fetch->bytes + fetch->asked, most = min_u64(fetch->max_bytes, RESPONSE_SMALL);
-    if (used > most) {
+    if (used > most || entry->batches.len > 0) {
         fetch->full = true;
         return;
     }
@@ -304,7 +310,11 @@ static bool read_entry(struct fetch *fetch, struct fetch_entry *entry)
     }
     int64_t below = partition_visible_end(p, fetch->committed);
     if (entry->next >= below) {
-        return false;
+        if (!fetch->committed || !log_is_searching_txns(p->log)) {
+            return false;
+        }
+        log_resume_txn_search(p->log); /* the entry stays dirty, so each fetch retries */
+        return true;
     }
     if (entry->is_drained && below == entry->read.below) {
         return true;
@@ -328,8 +338,8 @@ static bool read_entry(struct fetch *fetch, struct fetch_entry *entry)
         return true;
     }
     if ((room == 0 || own == 0) && !first) {
-        fetch->full =
-            fetch->full || (room == 0 && most < fetch->max_bytes); /* no waiting for more */
+        /* Otherwise the reads in progress either fill the response, or give room back. */
+        fetch->full |= own == 0 || most < fetch->max_bytes;
         return true;
     }
     entry->read.max_bytes = min_u64(room, own);
@@ -356,8 +366,8 @@ static bool has_moved(const struct fetch_entry *entry)
     const struct partition *p = entry->watch.partition;
     return p != NULL && p->log != NULL &&
            (entry->told_high_watermark != p->high_watermark ||
-            entry->told_stable_end != partition_visible_end(p, true) ||
-            entry->told_log_start != log_start_offset(p->log));
+            entry->told_stable_end != partition_stable_offset(p) ||
+            entry->told_log_start != log_visible_start(p->log));
 }
 
 /* Continues the scan. Returns false if the rest of it is left to the next turn. */
@@ -366,6 +376,7 @@ static bool fetch_scan(struct fetch *fetch)
     struct loop *loop = fetch->replicas->loop;
     while (fetch->scan != NULL) {
         struct fetch_entry *entry = container_of(fetch->scan, struct fetch_entry, dirty);
+        uint64_t before = fetch->bytes;
         fetch->scan = fetch->scan == fetch->last ? NULL : fetch->scan->next;
         bool is_open = entry->fetch == NULL && entry->error == KAFKA_NONE &&
                        entry->diverging_epoch < 0 && entry->preferred < 0;
@@ -375,11 +386,52 @@ static bool fetch_scan(struct fetch *fetch)
                 fetch_add_to_response(fetch, entry);
             }
         }
+        if (fetch->bytes > before && entry->next < entry->read.below && !is_enough(fetch)) {
+            fetch->scan = &entry->dirty; /* no callback follows a read from memory */
+        }
         if (fetch->scan != NULL && !loop_spend(loop, ENTRY_UNITS)) {
             loop_defer(loop, LOOP_NEXT, &fetch->resume);
             return false;
         }
     }
+    return true;
+}
+
+/* Returns true if the transactions of the entry's batches are still known as they were at the read.
+ * Aborted ones that compaction has removed since are off the list, and would pass for committed
+ * ones; and a follower's log may have been truncated before the marker that had decided one. */
+static bool fetch_is_still_decided(const struct fetch_entry *entry)
+{
+    const struct partition *p = entry->watch.partition;
+    return p == NULL || p->log == NULL ||
+           (partition_aborted_forgotten(p) == entry->forgotten &&
+            entry->next <= partition_visible_end(p, true));
+}
+
+/* Drops the batches whose transactions were forgotten during the wait for min_bytes, as when their
+ * block left the bucket's cache. Returns true if a last scan reads them again, without a wait.
+ * Otherwise each of the client's fetches could lose the batches in the same way. */
+static bool fetch_renew_batches(struct fetch *fetch)
+{
+    uint64_t before = fetch->bytes;
+    if (!fetch->committed || fetch->min_bytes <= 1) {
+        return false;
+    }
+    list_each (it, &fetch->session->replies) {
+        struct fetch_entry *entry = container_of(it, struct fetch_entry, reply);
+        if (entry->batches.len > 0 && !fetch_is_still_decided(entry)) {
+            fetch->bytes -= entry->batches.len;
+            chain_release(&entry->batches);
+            entry->next = entry->offset;
+            entry->is_drained = false;
+        }
+    }
+    if (fetch->bytes == before) {
+        return false;
+    }
+    fetch->min_bytes = 0;
+    fetch->looked = false;
+    fetch_wake(fetch);
     return true;
 }
 
@@ -398,6 +450,9 @@ static void fetch_end_or_wait(struct fetch *fetch)
         return;
     }
     if (is_enough(fetch)) {
+        if (fetch_renew_batches(fetch)) {
+            return;
+        }
         fetch->phase = FETCH_REPLYING;
         timer_cancel(&fetch->timer);
         loop_task_cancel(&fetch->look);
@@ -421,8 +476,10 @@ static void fetch_check(struct loop_task *task)
         fetch->rescan = true;
         return;
     }
-    /* A fetch whose turn has come uses it, even if its wait has just ended. */
-    if (!fetch->looked || (fetch->reading == 0 && (fetch->starved || !is_enough(fetch)))) {
+    /* A fetch whose turn has come uses it, even if its wait has just ended. A slow bucket does not
+     * delay the other entries. */
+    bool reads_disk = fetch->reading > fetch->n_remote;
+    if (!fetch->looked || (!reads_disk && (fetch->starved || !is_enough(fetch)))) {
         if (fetch->starved) {
             fetch->starved = false;
             response_claim_detach(fetch->claim); /* no turn may begin in the middle of a scan */
@@ -466,6 +523,7 @@ void fetch_abandon(struct fetch *fetch)
 {
     response_claim_detach(fetch->claim);
     fetch->claim = NULL;
+    fetch->min_bytes = 0;
     fetch->starved = false;
     fetch->looked = true;
     fetch->scan = NULL;
@@ -514,17 +572,6 @@ static void fetch_reset_entry(struct fetch_session *session, struct fetch_entry 
         list_remove(&entry->dirty);
         list_push_back(&session->dirty, &entry->dirty);
     }
-}
-
-/* Returns true if the transactions of the entry's batches are still known as they were at the read.
- * Aborted ones that compaction has removed since are off the list, and would pass for committed
- * ones; and a follower's log may have been truncated before the marker that had decided one. */
-static bool fetch_is_still_decided(const struct fetch_entry *entry)
-{
-    const struct partition *p = entry->watch.partition;
-    return p == NULL || p->log == NULL ||
-           (partition_aborted_forgotten(p) == entry->forgotten &&
-            entry->next <= partition_visible_end(p, true));
 }
 
 struct fetch_entry *fetch_next_result(struct fetch *fetch)

@@ -35,6 +35,9 @@ void replica_request_assignment(struct partition *p, bool urgent);
 /* Returns true if the store is offline, or hangs. */
 bool log_dirs_is_offline(const struct replicas *r, const struct store *store);
 
+/* Returns true if the store hangs, or if the controller may still act on a report that it does. */
+bool log_dirs_may_count_as_offline(const struct replicas *r, const struct store *store);
+
 /* Returns the store for a new or moving replica; NULL: all are offline or cordoned. */
 struct store *log_dirs_choose(struct replicas *r);
 
@@ -69,5 +72,12 @@ void log_dirs_balance(struct replicas *r);
 /* Delays the next plans after a move: after any, since the old files stay for a while; after one
  * that `failed`, since it would fail again. */
 void log_dirs_moved(struct replicas *r, bool failed);
+
+/* ---- twins.c ----------------------------------------------------------------------------------*/
+
+void log_dirs_init_twins(struct replicas *r);
+
+/* Call after each attempt to open the replica's log in its store. */
+void replica_note_twin(struct partition *p);
 
 #endif

@@ -81,6 +81,17 @@ bool log_dirs_is_offline(const struct replicas *r, const struct store *store)
     return true;
 }
 
+bool log_dirs_may_count_as_offline(const struct replicas *r, const struct store *store)
+{
+    uint64_t mask = r->log_dirs.hanging | r->log_dirs.reported;
+    for (size_t i = 0; mask != 0; i++, mask >>= 1) {
+        if ((mask & 1) != 0 && r->stores->items[i] == store) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct store *log_dirs_choose(struct replicas *r)
 {
     uint64_t excluded = r->log_dirs.hanging;
@@ -263,9 +274,12 @@ void replica_check_assignment(struct partition *p, const struct image_partition 
 static void log_dirs_answered(void *arg, enum kafka_error error, const void *response)
 {
     struct replicas *r = arg;
-    (void)error, (void)response;
+    (void)response;
     r->log_dirs.asking = false;
-    if (r->log_dirs.outdated) {
+    if (error == KAFKA_NONE) {
+        r->log_dirs.reported = 0; /* the image shows the result of this and all earlier requests */
+    }
+    if (r->log_dirs.outdated || r->log_dirs.reported != 0) {
         log_dirs_changed(r);
     }
 }
@@ -312,7 +326,8 @@ static void log_dirs_update(struct loop_task *task)
             assignment_of(container_of(it, struct partition, dir.link));
     }
     r->log_dirs.outdated = false;
-    if (differs || request.n_assignments > 0) {
+    if (differs || request.n_assignments > 0 || r->log_dirs.reported != 0) {
+        r->log_dirs.reported |= r->log_dirs.hanging;
         r->log_dirs.asking = true;
         meta_update_directories(r->meta, &request,
                                 loop_now_ns(r->loop) + UPDATE_TIMEOUT_S * NS_PER_S,
@@ -365,9 +380,10 @@ static void replace_replica(struct replica_scan *scan, struct partition *p)
         stray_is_pending(r, store, &p->topic->id, p->index)) {
         return;
     }
-    if (replica_log_in(p, store) == NULL) {
+    if (replica_log_in(p, store) == NULL &&
         store_create(store, &p->topic->id, text_of(p->topic->name), p->index,
-                     &p->topic->config.log);
+                     &p->topic->config.log) == NULL) {
+        return;
     }
     p->dir.replacement = store;
     replica_request_assignment(p, false);
@@ -428,6 +444,7 @@ void log_dirs_init(struct replicas *r)
     replica_scan_init(&r->log_dirs.replace, r, replace_replica, NULL);
     replica_scan_init(&r->log_dirs.place, r, place_replica, NULL);
     log_dirs_init_balance(r);
+    log_dirs_init_twins(r);
 }
 
 void log_dirs_start(struct replicas *r)
@@ -452,5 +469,6 @@ void log_dirs_stop(struct replicas *r)
     replica_scan_stop(&r->log_dirs.drain);
     replica_scan_stop(&r->log_dirs.balance.scan);
     timer_cancel(&r->log_dirs.tick);
+    timer_cancel(&r->log_dirs.twins.retry);
     loop_task_cancel(&r->log_dirs.update);
 }

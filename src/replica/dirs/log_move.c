@@ -286,6 +286,12 @@ static void move_step(struct timer *timer)
         move_fail(move, "the other disk has no room for it");
         return;
     }
+    if (move->state == MOVE_QUEUED &&
+        store_find_twin(move->target, log_topic(p->log), p->index) != NULL) {
+        move_fail(move, "the other file system ignores case, and has a topic whose name differs "
+                        "only by case");
+        return;
+    }
     if (move->state == MOVE_QUEUED && !move_begin(move)) {
         return;
     }

@@ -16,7 +16,8 @@
 bool feeds_may_delete(const struct replicas *r, const struct log *log)
 {
     const struct partition *p = replicas_partition_of(r, log);
-    return p != NULL && p->role == PARTITION_LEADER && replicas_may_delete(r);
+    return p != NULL && p->role == PARTITION_LEADER && replicas_may_delete(r) &&
+           (!hidden_is_moving(p) || store_is_full(log_store(log)));
 }
 
 void feeds_deleted(struct replicas *r, const struct log *log)

@@ -7,6 +7,7 @@
 #include "fetcher_internal.h"
 
 #include <chronik/base/budget.h>
+#include <chronik/meta/impairment.h>
 #include <chronik/meta/meta.h>
 #include <chronik/replica/progress.h>
 #include <chronik/wire/codec.h>
@@ -95,7 +96,7 @@ void fetcher_request(struct partition *p)
     struct fetcher *fetcher = p->following.fetcher;
     p->following.streaming = false;
     timer_cancel(&p->following.retry);
-    p->following.no_room = false;
+    p->following.no_room = p->following.was_current = p->following.may_trail = false;
     fetcher_drop_held(p);
     list_remove(&p->following.progress);
     if (fetcher == NULL || p->following.truncation != NULL || p->following.discard.op != NULL) {
@@ -483,6 +484,26 @@ void fetchers_throttle_changed(struct replicas *r)
     }
 }
 
+static bool fetcher_is_writing(const struct fetcher *fetcher)
+{
+    list_each (it, &fetcher->partitions) {
+        const struct log *log = container_of(it, struct partition, following.link)->log;
+        if (log_durable_end(log) < log_end(log)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void fetcher_confirm_delay(struct replicas *r, int32_t leader, bool is_receiving)
+{
+    struct fetcher *fetcher = fetcher_find(r, leader, FETCHER_HOT);
+    if (fetcher != NULL && (is_receiving || fetcher_is_writing(fetcher))) {
+        fetcher->reports_throttle = true;
+        fetcher_defer(fetcher);
+    }
+}
+
 /* The stream waits until the throttle has covered all that the node has received so far, from any
  * leader. So the leaders take turns, and share the rate. */
 static void fetcher_charge(struct fetcher *fetcher, uint64_t bytes)
@@ -496,7 +517,14 @@ static void fetcher_charge(struct fetcher *fetcher, uint64_t bytes)
     }
 }
 
-/* An in-sync replica has all committed records, so it never moves. */
+static bool fetcher_is_on_slow_node(const struct replicas *r)
+{
+    const struct image_broker *self = replicas_self(r);
+    return self != NULL && impairment_is_slowness((enum impairment)self->impairment);
+}
+
+/* An in-sync replica has all committed records, so it never moves. Neither does a replica that has
+ * fallen behind while its node was set aside as slow: producers may wait for it (trailing.h). */
 void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records)
 {
     struct replicas *r = p->replicas;
@@ -504,6 +532,9 @@ void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records)
     bool behind = log_end(p->log) < p->following.leader_high_watermark;
 
     p->following.behind_bytes = behind ? p->following.behind_bytes + bytes : 0;
+    p->following.was_current |= !behind;
+    p->following.may_trail = behind && (p->following.may_trail ||
+                                        (p->following.was_current && fetcher_is_on_slow_node(r)));
     bool is_far_behind = 2 * p->following.behind_bytes >= 3 * fetcher_max_bytes(p);
     if (fetcher->kind == FETCHER_CATCH_UP) {
         const struct copy_piece piece = { bytes, records, p->following.leader_high_watermark,
@@ -513,7 +544,7 @@ void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records)
             fetcher_charge(fetcher, bytes);
         }
     }
-    if (fetcher->kind == FETCHER_HOT && is_far_behind) {
+    if (fetcher->kind == FETCHER_HOT && is_far_behind && !p->following.may_trail) {
         fetcher_leave(p);
         fetcher_join(fetcher_get(r, fetcher->leader, FETCHER_CATCH_UP), p);
     } else if (fetcher->kind == FETCHER_CATCH_UP && !behind) {

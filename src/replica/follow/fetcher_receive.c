@@ -33,7 +33,7 @@ static void restart_at_log_start(struct partition *p, int64_t start)
         "this replica ends below the leader's log start offset; emptying it and continuing there "
         "topic=%s partition=%" PRId32 " end=%" PRId64 " start=%" PRId64,
         p->topic->name, p->index, log_end(p->log), start);
-    if (log_move_start(p->log, start, NULL, NULL) != 0) {
+    if (only_copy_move_start(p, start) != 0) {
         fetcher_request_later(p, REPAIR_MS);
     } else {
         fetcher_request(p);
@@ -46,7 +46,7 @@ static void apply_leader_state(struct partition *p, const struct fetch_response_
     if (from->log_start_offset > log_end(p->log)) {
         restart_at_log_start(p, from->log_start_offset); /* records in flight were deleted too */
     } else if (from->log_start_offset > log_local_start(p->log)) {
-        log_move_start(p->log, from->log_start_offset, NULL, NULL);
+        only_copy_move_start(p, from->log_start_offset);
     }
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }
@@ -233,20 +233,6 @@ static bool read_backup(struct partition *p, const struct fetch_response_partiti
 
 /* ---- the response -----------------------------------------------------------------------------*/
 
-/* An unclean election may choose a replica that was away while tiering was turned off. Its log
- * start is then no proof of a deletion (rule 25). Later moves of that start are. */
-static bool leader_may_lack_prefix(const struct partition *p, int64_t leader_start)
-{
-    if (!p->recovering || p->following.leader_high_watermark >= 0 ||
-        log_local_start(p->log) >= min_i64(leader_start, log_end(p->log))) {
-        return false;
-    }
-    const struct image_partition *state = partition_metadata(p);
-    int32_t self = p->replicas->node_id;
-    return state != NULL && state->remote != NULL && state->remote->manifest == 0 &&
-           !image_has(state->isr, state->n_isr, self) && !image_has(state->elr, state->n_elr, self);
-}
-
 bool fetcher_take_response(struct partition *p, const struct fetch_response_partition *from,
                            bool is_retry)
 {
@@ -256,8 +242,10 @@ bool fetcher_take_response(struct partition *p, const struct fetch_response_part
         p->following.leader_start = from->log_start_offset;
         remote_note_leader_start(p->remote);
     }
-    if (same_epoch && leader_may_lack_prefix(p, from->log_start_offset)) {
-        if (!partition_refetch(
+    if (same_epoch && !only_copy_permits_start(p, from->log_start_offset)) {
+        /* Setting the whole log aside needs no space. */
+        if (!only_copy_has_failed(p) ||
+            !partition_refetch(
                 p, DISCARD_DIVERGED,
                 "an unclean election has chosen a leader that lacks older records")) {
             fetcher_request_later(p, REPAIR_MS);

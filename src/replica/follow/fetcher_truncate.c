@@ -136,16 +136,21 @@ bool partition_has_returned_with(const struct partition *p, int64_t offset)
     return p->replicas->returned && offset < p->opened_end;
 }
 
+bool partition_may_have_missed_election(const struct partition *p)
+{
+    return p->recovering ||
+           (is_being_added(p) && log_last_epoch(p->log) < partition_metadata(p)->recovered_epoch);
+}
+
 bool partition_may_lose_committed(const struct partition *p, int64_t offset)
 {
     const struct image_partition *state = partition_metadata(p);
-    int32_t last = log_last_epoch(p->log);
-    if (state == NULL || p->recovering || partition_has_returned_with(p, offset)) {
+    if (state == NULL || partition_may_have_missed_election(p) ||
+        partition_has_returned_with(p, offset)) {
         return true;
     }
-    return (state->disk_epoch > 0 && last >= state->disk_last_epoch &&
-            log_epoch_at(p->log, offset) < state->disk_epoch) ||
-           (is_being_added(p) && last < state->recovered_epoch);
+    return state->disk_epoch > 0 && log_last_epoch(p->log) >= state->disk_last_epoch &&
+           log_epoch_at(p->log, offset) < state->disk_epoch;
 }
 
 void fetcher_truncate_checked(struct partition *p, int64_t offset)

@@ -44,6 +44,7 @@ bool partition_refetch(struct partition *p, enum discard_reason reason, const ch
               why, discard->dir != NULL ? "; its old files are kept in " : "",
               discard->dir != NULL ? discard->dir : "", p->topic->name, p->index, end, p->leader);
     fetcher_unfollow(p);
+    only_copy_reset(&p->only_copy);
     if (error == 0) {
         partition_reopen(p);
     }

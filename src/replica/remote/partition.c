@@ -113,7 +113,7 @@ static void remote_step(struct loop_task *task)
     struct partition *p = rp->partition;
     if (rp->leader != NULL && p->role == PARTITION_LEADER && rp->log != NULL &&
         rp->range.start > log_local_start(rp->log) &&
-        log_move_start(rp->log, rp->range.start, NULL, NULL) == 0) {
+        only_copy_move_start(p, rp->range.start) == 0) {
         partition_appended(p); /* also on a node that stops, which may still be elected */
     }
     if (storage->is_stopped || p->log == NULL) {
@@ -130,6 +130,7 @@ static void remote_step(struct loop_task *task)
     }
     if (rp->log != NULL && rp->range.manifest > 0 && remote_log_is_accepted(rp)) {
         if (rp->mode == REMOTE_TIERED) {
+            verify_keep_gaps(rp);
             drop_step(rp);
         } else if (remote_keeps_all(rp)) {
             recall_step(rp);

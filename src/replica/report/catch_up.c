@@ -5,7 +5,8 @@
  *
  * What can go wrong: a replica that cannot get in sync, because the partition has no leader, its
  * leader cannot read, or the disk here is full. When nothing has moved for STALLED_S, the log and
- * /readyz say so. The node stays unready. */
+ * /readyz say so. The node stays unready. Replicas may also make progress, but less than their
+ * leaders. A health check reports that, because waiting would not help. */
 #include <chronik/replica/catch_up.h>
 
 #include <chronik/replica/replicas.h>
@@ -14,6 +15,7 @@
 enum {
     CHECK_MS = 500,
     STALLED_S = 10,
+    TREND_S = 5,
     SCAN_PAUSE_NS = 10000, /* for each replica: scans take a few percent of the time */
 };
 
@@ -23,7 +25,25 @@ static void catch_up_count(struct replica_scan *scan, struct partition *p)
     if (replica_is_awaited(p)) {
         c->found.partitions++;
         c->found.offsets += p->log != NULL ? (uint64_t)log_end(p->log) : 0;
+        if (p->role == PARTITION_FOLLOWER && p->log != NULL) {
+            c->found.lag +=
+                (uint64_t)max_i64(p->following.leader_high_watermark - log_end(p->log), 0);
+        }
     }
+}
+
+/* A lag that merely fluctuates does not count, because the replicas then pass the offsets that
+ * their leaders had committed at the mark. Neither does a lag that was unknown at the mark. */
+static void catch_up_judge_trend(struct catch_up *c, uint64_t now)
+{
+    if (now < c->mark_ns + TREND_S * NS_PER_S) {
+        return;
+    }
+    c->is_falling_behind = c->found.partitions == c->mark.partitions &&
+                           c->found.offsets >= c->mark.offsets && c->found.lag > c->mark.lag &&
+                           c->found.offsets < c->mark.offsets + c->mark.lag;
+    c->mark = c->found;
+    c->mark_ns = now;
 }
 
 static void catch_up_counted(struct replica_scan *scan)
@@ -34,6 +54,7 @@ static void catch_up_counted(struct replica_scan *scan)
     if (c->found.partitions != c->behind.partitions || c->found.offsets != c->behind.offsets) {
         c->moved_ns = now;
     }
+    catch_up_judge_trend(c, now);
     c->behind = c->found;
     c->scan_ns = now + r->n_partitions * SCAN_PAUSE_NS;
     bool was_stalled = c->is_stalled;
@@ -50,6 +71,7 @@ static void catch_up_begin(struct replicas *r)
 {
     struct catch_up *c = &r->catch_up;
     c->is_stalled = false;
+    c->mark = (struct replicas_behind){ 0 };
     c->began_ns = c->moved_ns = loop_now_ns(r->loop);
     c->scan_ns = c->began_ns + r->n_partitions * SCAN_PAUSE_NS;
 }
@@ -66,6 +88,7 @@ static void catch_up_check(struct timer *timer)
     }
     if (c->done) {
         c->has_been_done = true;
+        c->is_falling_behind = false;
         replica_scan_stop(&c->scan);
         return;
     }

@@ -111,7 +111,8 @@ void replica_status_recount(struct partition *p)
                      (unsigned)(s->n_isr == need) << REPLICA_AT_MIN_ISR |
                      (unsigned)s->moves << REPLICA_REASSIGNING;
     }
-    if (s->known && !s->in_sync && !s->adding) {
+    /* A mistyped topic name must not keep the node unready. */
+    if (s->known && !s->in_sync && !s->adding && list_empty(&p->dir.twin_link)) {
         conditions |= 1u << REPLICA_BEHIND;
     }
     if (replica_is_needed(p)) {

@@ -60,8 +60,9 @@ struct conn {
     bool is_reserved;             /* accepted above the limit, into a reserved slot (accept.c) */
     bool is_operator;             /* keeps its reserved slot */
     struct holder_entry held;     /* its regular slot, from the login on */
-    bool has_replied;             /* to a request other than ApiVersions */
-    bool half_closed;             /* the client has closed its side, and awaits no reply */
+    bool has_last;    /* a request has ended with REQUEST_LAST, so no later request starts */
+    bool has_replied; /* to a request other than ApiVersions */
+    bool half_closed; /* the client has closed its side, and awaits no reply */
 
     struct framing framing;
     bool is_admitted;    /* the frame has memory for its whole length */
@@ -183,6 +184,7 @@ struct server {
 
     struct diag_limit bad_frame_limit, refused_limit, stall_limit, wait_limits[MEMORY_KINDS];
     struct diag_limit wrong_protocol_limits[WRONG_PROTOCOL_KINDS];
+    struct timer reroute_timer; /* set while clients are rerouted */
     struct timer stop_timer;
     bool stopping;
     void (*stopped)(void *arg);
@@ -270,6 +272,11 @@ void conn_charge_request(struct conn *conn, struct request *request);
 
 /* Called before the reply is encoded: sets its throttle time. */
 void conn_charge_reply(struct conn *conn, struct request *request);
+
+/* ---- conn_reroute.c ---------------------------------------------------------------------------*/
+
+/* The callback of `reroute_timer`. */
+void server_visit_marks(struct timer *timer);
 
 /* ---- wrong_protocol.c -------------------------------------------------------------------------*/
 

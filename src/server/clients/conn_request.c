@@ -64,6 +64,7 @@ static void request_finished(struct request *request)
     if (conn == NULL) {
         request_free(request);
     } else {
+        conn->has_last |= request->outcome == REQUEST_LAST;
         loop_defer(conn->server->loop, LOOP_ADVANCE, &conn->advance);
     }
 }
@@ -103,8 +104,8 @@ static unsigned conn_pipeline_max(const struct conn *conn)
 static void conn_start_request(struct conn *conn, struct request *request)
 {
     bool is_first = list_first(&conn->requests) == &request->link;
-    if ((request->entry->flags & API_LISTING) != 0 && is_first &&
-        !conn_start_listing(conn, request)) {
+    if (conn->has_last || ((request->entry->flags & API_LISTING) != 0 && is_first &&
+                           !conn_start_listing(conn, request))) {
         conn->blocked = request;
     } else if (is_first || (request_is_pipelined(request) && conn->n_exclusive == 0)) {
         conn->blocked = NULL;
@@ -384,6 +385,9 @@ static enum request_outcome conn_take_replies(struct conn *conn, struct chain *o
             conn->client.errors++;
             conn->client.last_error = request->encoded_error;
             conn->client.last_error_ns = loop_now_ns(conn->server->loop);
+            if (request->header.api_key != wire_produce.key) {
+                conn->client.last_error_topic = UUID_ZERO;
+            }
         }
         outcome = request->outcome;
         conn->has_replied |= replies && request->header.api_key != API_VERSIONS;

@@ -188,6 +188,7 @@ struct server *server_new(struct loop *loop, struct diag *diag, struct api *api,
     map_init(&server->ips);
     loop_random(loop, &server->seed, sizeof server->seed);
     timer_init(&server->memory_watch, loop, server_check_memory);
+    timer_init(&server->reroute_timer, loop, server_visit_marks);
     timer_init(&server->stop_timer, loop, server_grace_expired);
     timer_init(&server->accept_timer, loop, server_resume_accepting);
     token_buckets_init(&server->buckets, limits->quota_window_ns, server->seed);
@@ -227,6 +228,7 @@ void server_free(struct server *server)
     server->responses->watch = NULL;
     loop_task_cancel(&server->admit);
     timer_cancel(&server->memory_watch);
+    timer_cancel(&server->reroute_timer);
     timer_cancel(&server->stop_timer);
     timer_cancel(&server->accept_timer);
     while ((it = list_pop_front(&server->listeners)) != NULL) {

@@ -4,7 +4,8 @@
  * peer_link.h draws the happy path. The dialler proves first, so a program that merely reaches the
  * port learns nothing, not even the node's id, and gets no proof to test guessed secrets against.
  * The acceptor's answer may end the dialler's process (PEER_WIPED), so refusals carry a proof too,
- * except those for a wrong secret or version.
+ * except those for a wrong secret or version. A single node also tells a caller without its secret
+ * whether it has data, because the caller's cluster may have lost a disk here.
  *
  * What can go wrong: a man in the middle sees and changes everything. There are two TLS connections
  * then, whose exporters differ, and neither proof verifies. */
@@ -14,6 +15,7 @@
 #include <chronik/server/peer_message.h>
 #include <chronik/wire/codec.h>
 #include <errno.h>
+#include <stdio.h>
 
 static const char *const REFUSALS[] = {
     [PEER_ACCEPTED] = "",
@@ -48,6 +50,10 @@ static const char *const REFUSALS[] = {
         "the calling node has an unknown address and a forked history, so it seems to be "
         "part of a copy of the cluster; start a copy with --copy. If the node has moved "
         "instead, put its new address into --peers of the other nodes",
+    [PEER_EMPTY] = "the called node is empty, and lacks the secret of the calling node's cluster; "
+                   "restart it with --join @FILE (docs/operate/recovery.md#node-empty)",
+    [PEER_ALONE] = "the called node is a cluster of its own, with another secret "
+                   "(docs/operate/recovery.md#two-clusters)",
 };
 
 const char *handshake_refusal_text(enum peer_refusal why)
@@ -210,6 +216,13 @@ void handshake_note_proof(struct peer_link *link)
     }
 }
 
+enum peer_refusal handshake_note_unproven(const struct peer_link *link)
+{
+    const struct peers *peers = link->peers;
+    return peers->handler->unproven != NULL ? peers->handler->unproven(peers->arg, &link->contact)
+                                            : PEER_WRONG_SECRET;
+}
+
 int handshake_take_refusal(struct peer_link *link, int16_t refusal, const char *message)
 {
     struct peers *peers = link->peers;
@@ -305,6 +318,8 @@ int handshake_read_hello(struct peer_link *link, struct bytes frame, int16_t *re
         handshake_identity(hello.node_id, hello.standing, hello.founders, hello.history);
     link->contact.host = hello.host.len > 0 && hello.port != 0 ? text_dup(hello.host) : NULL;
     link->contact.port = hello.port;
+    snprintf(link->contact.cluster_id, sizeof link->contact.cluster_id, "%.*s",
+             TEXT_ARG(hello.cluster_id));
     link->incarnation = hello.incarnation;
     link->raft_directory = hello.raft_directory;
     link->connection = hello.connection;
@@ -373,7 +388,7 @@ static int take_dialler_proof(struct peer_link *link, struct bytes frame)
         return result;
     }
     if (secret == NULL) {
-        return handshake_answer(link, PEER_WRONG_SECRET, NULL);
+        return handshake_answer(link, handshake_note_unproven(link), NULL);
     }
     handshake_note_proof(link);
     why = why == PEER_ACCEPTED ? handshake_check_status(link) : why;
@@ -421,7 +436,8 @@ static int take_answer(struct peer_link *link, struct bytes frame)
         handshake_identity(answer.node_id, answer.standing, answer.founders, answer.history);
     link->is_of_other_site =
         handshake_sites_differ(link->peers, answer.copied_at, answer.ended_copy);
-    if (link->refusal == PEER_WRONG_SECRET || link->refusal == PEER_WRONG_VERSION) {
+    if (link->refusal == PEER_WRONG_SECRET || link->refusal == PEER_WRONG_VERSION ||
+        link->refusal == PEER_EMPTY || link->refusal == PEER_ALONE) {
         return handshake_take_refusal(link, answer.error,
                                       handshake_refusal_text((enum peer_refusal)answer.error));
     }

@@ -72,6 +72,9 @@ static int take_plain_hello(struct peer_link *link, struct bytes frame)
         return result != 0 ? result : answer_plain_hello(link);
     }
     enum peer_refusal why = (enum peer_refusal)link->refusal;
+    if (why != PEER_ENCRYPTED) {
+        handshake_note_unproven(link); /* this handshake ends before the proofs */
+    }
     char *message = why == PEER_OLD_RELEASE ? old_release_message(link)
                                             : mem_strdup(handshake_refusal_text(why));
     struct peer_hello_response answer = { .error = link->refusal,

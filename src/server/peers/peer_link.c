@@ -210,6 +210,11 @@ static int peer_link_take_frame(struct peer_link *link, struct bytes frame)
                           : link->peers->handler->received(link->peers->arg, link, frame);
 }
 
+bool link_is_receiving(const struct peer_link *link, uint64_t since_ns)
+{
+    return link->frame != NULL && link->received_ns >= since_ns;
+}
+
 static void drop_frame(struct peer_link *link)
 {
     blob_unref(link->frame);

@@ -144,6 +144,9 @@ enum peer_refusal handshake_check_acceptor(const struct peer_link *link);
 /* Records that the peer has proven the secret. */
 void handshake_note_proof(struct peer_link *link);
 
+/* Reports a caller that has not proven the secret, and returns the answer to it. */
+enum peer_refusal handshake_note_unproven(const struct peer_link *link);
+
 /* Records a refusal by the peer, and returns -ECONNREFUSED. */
 int handshake_take_refusal(struct peer_link *link, int16_t refusal, const char *message);
 

@@ -140,7 +140,9 @@ void peers_log_refusal(struct peers *peers, struct peer_link *link, bool by_us, 
         return; /* the handler reports it */
     }
     struct peer *peer = peers_find(peers, link->peer);
-    if (peer != NULL && link->dialled) {
+    /* A node without this cluster's secret may start again, and must then be called in time. */
+    bool needs_calls = link->contact.refusal == PEER_EMPTY || link->contact.refusal == PEER_ALONE;
+    if (peer != NULL && link->dialled && !needs_calls) {
         peer->dials[link->channel].refused = true;
     }
     /* Log the same text about a peer once a minute. All unknown nodes count as one peer. */
@@ -256,6 +258,17 @@ enum peer_dialling peers_dialling(const struct peers *peers, const char *host, u
         }
     }
     return PEER_NOT_DIALLING;
+}
+
+bool peers_have_caller(const struct peers *peers)
+{
+    list_each (it, &peers->links) {
+        const struct peer_link *link = container_of(it, struct peer_link, link);
+        if (!link->dialled && link->state != LINK_OPEN) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void peers_close(struct peers *peers, void (*closed)(void *arg), void *arg)

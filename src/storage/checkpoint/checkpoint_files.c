@@ -5,8 +5,19 @@
 
 /* ---- for Kafka --------------------------------------------------------------------------------*/
 
-/* `field`: where struct log has the offset that the file lists. */
-static void add_offsets(struct checkpoint *c, const char *name, size_t field)
+/* Kafka must not bring hidden records back. */
+static int64_t kafka_log_start(const struct log *log)
+{
+    return max_i64(log->start, log_hidden_end(log));
+}
+
+static int64_t kafka_compacted(const struct log *log)
+{
+    return log->compacted;
+}
+
+static void add_offsets(struct checkpoint *c, const char *name,
+                        int64_t (*offset_of)(const struct log *log))
 {
     struct store *store = c->store;
     c->files = mem_grow(c->files, &c->cap_files, c->n_files + 1, sizeof *c->files);
@@ -16,18 +27,19 @@ static void add_offsets(struct checkpoint *c, const char *name, size_t field)
     checkpoint_begin(&file->content, store->logs.n);
     map_each (node, &store->logs) {
         const struct log *log = container_of(node, struct log, node);
-        struct offset_entry entry = { .topic = text_of(log->topic), .partition = log->partition };
-        memcpy(&entry.offset, (const char *)log + field, sizeof entry.offset);
+        const struct offset_entry entry = { .topic = text_of(log->topic),
+                                            .partition = log->partition,
+                                            .offset = offset_of(log) };
         offset_checkpoint_put(&file->content, &entry);
     }
 }
 
 void checkpoint_kafka_files(struct checkpoint *c)
 {
-    add_offsets(c, FILE_RECOVERY_POINTS, offsetof(struct log, end));
-    add_offsets(c, FILE_LOG_STARTS, offsetof(struct log, start));
-    add_offsets(c, FILE_HIGH_WATERMARKS, offsetof(struct log, high_watermark));
-    add_offsets(c, FILE_COMPACTED, offsetof(struct log, compacted));
+    add_offsets(c, FILE_RECOVERY_POINTS, log_end);
+    add_offsets(c, FILE_LOG_STARTS, kafka_log_start);
+    add_offsets(c, FILE_HIGH_WATERMARKS, log_high_watermark);
+    add_offsets(c, FILE_COMPACTED, kafka_compacted);
 }
 
 /* ---- in the job -------------------------------------------------------------------------------*/

@@ -7,6 +7,10 @@
  * work in slices (cleaning.c), and pause while appends are slow. Each group of segments is replaced
  * as soon as its output is written (log_replace()).
  *
+ * Kafka closes the active segment only at an append, so an idle partition keeps a deleted key's
+ * value for ever. Here a round closes an overdue segment, which is then compacted as the last
+ * segment of its log. The next append begins a new segment.
+ *
  * What can go wrong: the log is truncated or deleted meanwhile, the store stops, or the disk is
  * full: the partial output is removed, and a later round starts again. A segment that does not
  * verify marks the log as damaged. (Kafka 4.4: LogCleanerManager) */
@@ -65,17 +69,36 @@ static int64_t cleaner_decided_end(struct log *log)
     if (log->producers != NULL && log->high_watermark < min_i64(log->recovered_end, log->end)) {
         return log->start;
     }
-    return log_last_stable_offset(log, log->high_watermark);
+    return log_decided_end(log, log->high_watermark);
+}
+
+static bool cleaner_is_overdue(const struct log *log, const struct segment *segment, int64_t now_ms)
+{
+    int64_t dated_ms =
+        segment->first_timestamp > 0 ? segment->first_timestamp : segment->modified_ms;
+    return store_age_ms(log->store, now_ms, dated_ms, segment->modified_ms) >
+           log->config.max_compaction_lag_ms;
 }
 
 static bool may_compact(const struct log *log, uint32_t i, int64_t decided, int64_t now_ms)
 {
     const struct segment *segment = log->segments[i];
     int64_t lag_ms = log->config.min_compaction_lag_ms;
-    return segment->closed && segment->lsn <= log->store->checkpoints.saved_lsn &&
-           i + 1 < log->n_segments && log->segments[i + 1]->base <= decided &&
+    bool is_spared = i + 1 == log->n_segments &&
+                     (segment->bytes == 0 || !cleaner_is_overdue(log, segment, now_ms));
+    return segment->closed && segment->lsn <= log->store->checkpoints.saved_lsn && !is_spared &&
+           log_segment_end(log, i) <= decided &&
            (lag_ms <= 0 || store_age_ms(log->store, now_ms, segment->max_timestamp,
                                         segment->modified_ms) >= lag_ms);
+}
+
+static void cleaner_close_overdue(struct log *log, int64_t now_ms)
+{
+    const struct segment *last = log_last_segment(log);
+    if (last != NULL && !last->closed && last->bytes > 0 && log->compacted != log->end &&
+        cleaner_is_overdue(log, last, now_ms) && append_may_roll(log, last, now_ms)) {
+        log_close_last_segment(log);
+    }
 }
 
 static struct cleanable cleaner_check(struct log *log, int64_t now_ms)
@@ -88,14 +111,12 @@ static struct cleanable cleaner_check(struct log *log, int64_t now_ms)
     for (; cleanable.n < log->n_segments && may_compact(log, cleanable.n, decided, now_ms);
          cleanable.n++) {
         const struct segment *segment = log->segments[cleanable.n];
-        if (log->segments[cleanable.n + 1]->base <= cleanable.dirty) {
+        if (log_segment_end(log, cleanable.n) <= cleanable.dirty) {
             cleanable.clean_bytes += segment->bytes;
             continue;
         }
         cleanable.dirty_bytes += segment->bytes;
-        cleanable.overdue |= segment->first_timestamp > 0 &&
-                             store_age_ms(log->store, now_ms, segment->first_timestamp,
-                                          segment->modified_ms) > log->config.max_compaction_lag_ms;
+        cleanable.overdue |= cleaner_is_overdue(log, segment, now_ms);
     }
     return cleanable;
 }
@@ -118,7 +139,7 @@ static bool cleaner_awaits(const struct cleaner *cleaner, const struct log *log)
            (log->config.is_replayed || cleaner->takes_all);
 }
 
-/* Returns the dirtiest log that is due, or NULL. */
+/* Closes the overdue active segments, and returns the dirtiest log that is due, or NULL. */
 static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
                                   struct cleanable *ret_cleanable)
 {
@@ -130,6 +151,7 @@ static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
             discards_work_on(log)) {
             continue;
         }
+        cleaner_close_overdue(log, now_ms);
         struct cleanable cleanable = cleaner_check(log, now_ms);
         bool due = cleanable.overdue || ratio(&cleanable) > log->config.min_cleanable_ratio;
         if (cleanable.dirty_bytes > 0 && due &&
@@ -349,7 +371,7 @@ static void cleaner_list_files(struct cleaner *cleaner, uint32_t n)
         cleaner->segments[i] = segment_ref(segment);
         run->files[run->n_files++] = (struct cleaned_file){
             .base = segment->base,
-            .end = log->segments[i + 1]->base,
+            .end = log_segment_end(log, i),
             .bytes = segment->bytes,
             .n_index = (uint32_t)max_u64(segment->lead.n + segment->index.n,
                                          segment->time_lead.n + segment->times.n),
@@ -361,7 +383,7 @@ static void cleaner_begin(struct cleaner *cleaner, struct log *log,
                           const struct cleanable *cleanable, int64_t now_ms)
 {
     struct cleaning *run = mem_zalloc(sizeof *run);
-    int64_t end = log->segments[cleanable->n]->base;
+    int64_t end = log_segment_end(log, cleanable->n - 1);
     uint64_t offsets = (uint64_t)(end - cleanable->dirty);
     size_t n_aborted;
     struct aborted_txn *aborted = log_aborted(log, cleanable->dirty, end, &n_aborted);

@@ -84,8 +84,8 @@ struct journal {
     struct iovec header;             /* that header */
     struct disk_request header_write;
     uint64_t header_began_ns;
-    unsigned removing; /* chunk files being removed */
-    bool no_space;     /* making the last chunk failed for lack of space */
+    uint64_t removing_bytes; /* of the chunk files that are being removed */
+    bool no_space;           /* making the last chunk failed for lack of space */
 
     /* erasing (journal_erase.c) */
     uint64_t begun_ns; /* of the current chunk */

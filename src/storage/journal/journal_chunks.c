@@ -235,7 +235,7 @@ uint64_t journal_bytes_max(const struct journal *j)
 
 uint64_t journal_growth(const struct journal *j)
 {
-    uint64_t files = j->used_bytes + j->free_bytes;
+    uint64_t files = j->used_bytes + j->free_bytes + j->removing_bytes;
     return j->bytes_max > files ? j->bytes_max - files : 0;
 }
 
@@ -258,6 +258,7 @@ struct chunk_remover {
     struct job job;
     struct journal *journal;
     struct journal_chunk *chunk;
+    uint64_t bytes;
     char *path;
 };
 
@@ -272,9 +273,9 @@ static void journal_chunks_removed(struct job *job)
 {
     struct chunk_remover *remover = container_of(job, struct chunk_remover, job);
     struct journal *j = remover->journal;
+    j->removing_bytes -= remover->bytes;
     free(remover->path);
     free(remover);
-    j->removing--;
     journal_notify_idle(j);
 }
 
@@ -283,10 +284,11 @@ static void remove_chunk(struct journal *j, struct journal_chunk *chunk)
     struct chunk_remover *remover = mem_zalloc(sizeof *remover);
     remover->journal = j;
     remover->chunk = chunk;
+    remover->bytes = chunk->bytes;
     remover->path = journal_chunk_path(j->dir, chunk->slot);
     j->stats.chunks--;
     j->stats.chunk_bytes -= chunk->bytes;
-    j->removing++;
+    j->removing_bytes += chunk->bytes;
     job_start(j->loop, &remover->job, journal_chunks_remove_file, journal_chunks_removed);
 }
 

@@ -27,7 +27,7 @@ bool journal_stop(struct journal *j)
 {
     j->stopped = true;
     journal_expedite(j);
-    return !journal_is_writing(j) && j->maker == NULL && j->removing == 0 &&
+    return !journal_is_writing(j) && j->maker == NULL && j->removing_bytes == 0 &&
            j->eraser.chunk == NULL;
 }
 
@@ -265,7 +265,7 @@ void journal_free(struct journal *j)
     if (j == NULL) {
         return;
     }
-    check(!journal_is_writing(j) && j->maker == NULL && j->removing == 0);
+    check(!journal_is_writing(j) && j->maker == NULL && j->removing_bytes == 0);
     loop_task_cancel(&j->submit);
     timer_cancel(&j->first);
     timer_cancel(&j->eraser.pause);

@@ -320,7 +320,8 @@ static bool adopt_is_known_by_name(struct store *store, const char *dir,
     }
     map_each (node, &store->logs) {
         const struct log *log = container_of(node, struct log, node);
-        if (log->partition == name->partition && text_is(name->topic, log->topic)) {
+        if (log->partition == name->partition &&
+            store_names_match(store, name->topic, log_topic(log))) {
             return true;
         }
     }

@@ -127,6 +127,31 @@ static void choose_lsn(struct recovery *r)
     }
 }
 
+static bool recover_log_is_unused(const struct log *log)
+{
+    return !log->has_dir && log->end == 0 && log->n_segments == 0;
+}
+
+/* An earlier release may have created the log of a twin (case_twins.c). If that log has never been
+ * written, it is forgotten before it can take the other log's directory. */
+static void recover_twins(struct recovery *r)
+{
+    struct store *store = r->store;
+    for (int takes_unused = 0; takes_unused <= 1 && store->twins.ignores_case; takes_unused++) {
+        map_each (node, &store->logs) {
+            struct log *log = container_of(node, struct log, node);
+            if (recover_log_is_unused(log) != takes_unused) {
+                continue;
+            }
+            if (takes_unused && store_find_twin(store, log_topic(log), log->partition) != NULL) {
+                recovery_drop_log(r, log);
+            } else {
+                case_twins_add(log);
+            }
+        }
+    }
+}
+
 static int recover_logs(struct recovery *r)
 {
     struct store *store = r->store;
@@ -165,6 +190,7 @@ static int recover_logs(struct recovery *r)
     }
     error = error != 0 ? error : r->error; /* some steps only record their error */
     choose_lsn(r);
+    recover_twins(r);
 
     r->store->recovery.damaged = r->damage != NULL;
     map_each (node, &r->store->logs) {
@@ -209,6 +235,7 @@ static int prepare(struct recovery *r)
     if (error != 0) {
         return error;
     }
+    case_twins_probe(store);
     error = dir_sync(store->path); /* a killed process may not have synced the checkpoint's name */
     if (error != 0) {
         return recovery_fail(r, error, "%s cannot be synced", store->path);

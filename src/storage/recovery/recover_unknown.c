@@ -7,6 +7,7 @@
 #include "storage/segment/scan.h"
 
 #include <errno.h>
+#include <strings.h>
 
 /* ---- directories ------------------------------------------------------------------------------*/
 
@@ -14,6 +15,18 @@ static int unknown_compare_name(const void *name, const void *item)
 {
     const struct dir_entry *entry = item;
     return strcmp(name, entry->name);
+}
+
+static int unknown_compare_folded_name(const void *name, const void *item)
+{
+    const struct dir_entry *entry = item;
+    return strcasecmp(name, entry->name);
+}
+
+static int unknown_compare_folded(const void *x, const void *y)
+{
+    const struct dir_entry *entry = x;
+    return unknown_compare_folded_name(entry->name, y);
 }
 
 /* `is_taken`: a log that has no directory yet will need this name. */
@@ -52,12 +65,18 @@ int recover_unknown_dirs(struct recovery *r, bool *ret_adopted)
     if (error != 0) {
         return recovery_fail(r, error, "%s cannot be read", r->store->path);
     }
+    /* A file system that ignores case may list a directory in another case than its log's. */
+    bool folds = r->store->twins.ignores_case;
+    if (folds && n > 0) {
+        qsort(entries, n, sizeof *entries, unknown_compare_folded);
+    }
     const struct log **owners = mem_zalloc_array(n, sizeof(struct log *));
     map_each (node, &r->store->logs) {
         const struct log *log = container_of(node, struct log, node);
         char *path = log_dir_path(log);
         const struct dir_entry *entry =
-            bsearch(strrchr(path, '/') + 1, entries, n, sizeof *entry, unknown_compare_name);
+            bsearch(strrchr(path, '/') + 1, entries, n, sizeof *entry,
+                    folds ? unknown_compare_folded_name : unknown_compare_name);
         if (entry != NULL && (log->has_dir || owners[entry - entries] == NULL)) {
             owners[entry - entries] = log;
         }

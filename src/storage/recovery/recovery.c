@@ -135,7 +135,8 @@ static bool recovery_has_namesake(const struct recovery *r, const char *topic, i
 {
     map_each (node, &r->store->logs) {
         const struct log *log = container_of(node, struct log, node);
-        if (log->partition == partition && log->has_dir && strcmp(log->topic, topic) == 0 &&
+        if (log->partition == partition && log->has_dir &&
+            store_names_match(r->store, log_topic(log), text_of(topic)) &&
             !uuid_equal(&log->topic_id, topic_id)) {
             return true;
         }

@@ -124,9 +124,7 @@ static void repair_begin(struct repair_op *op)
     struct repair_job *j = &op->files;
     struct segment *last = log_last_segment(log);
     if (op->gives_up && last != NULL && last->bytes > 0) {
-        direct_fall_back(log);
-        segment_close(last); /* the next append begins another one */
-        log_touch(log);
+        log_close_last_segment(log);
     }
     op->start = log->start;
     op->end = log->end;
@@ -207,9 +205,7 @@ static void repair_rewrite(struct repair_op *op)
         }
     }
     log_clear_damage(op->log);
-    if (log_is_searching_txns(op->log)) {
-        txn_search_start(op->log); /* the damage has ended the last search */
-    }
+    log_resume_txn_search(op->log); /* the damage has ended the last search */
     repair_await_checkpoint(op, REPAIR_SAVING);
 }
 

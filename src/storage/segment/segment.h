@@ -49,7 +49,7 @@ struct segment {
     uint32_t refs;
     bool has_file;
     bool has_index_files;
-    bool closed;   /* another segment follows */
+    bool closed;   /* it takes no further batch */
     bool removed;  /* no longer part of its log */
     bool loading;  /* its index is being loaded */
     bool swapping; /* in recovery: its file may still be named .swap */

@@ -36,10 +36,11 @@ bool grace_begin(const struct log *log, enum stray_kind kind, struct stray_terms
     return true;
 }
 
-bool grace_takes_expired(const struct log *log, int64_t offset)
+bool grace_takes_expired(const struct log *log, int64_t offset, bool spares_hidden)
 {
     struct grace_policy *policy = log->store->strays.grace.policy;
-    return policy != NULL && policy->expires != NULL && policy->expires(policy, log, offset);
+    return policy != NULL && policy->expires != NULL &&
+           policy->expires(policy, log, offset, spares_hidden);
 }
 
 int64_t stray_dir_ends_ms(const struct store *store, const struct stray_dir *dir)
@@ -108,8 +109,9 @@ void grace_free_space(const struct store *store, uint64_t wanted_bytes)
         return;
     }
     for (size_t i = 0; i < list.n && grace_lacks_room(store, wanted_bytes); i++) {
-        if (list.by_age[i]->terms.since_ms > 0) {
-            grace_remove_dir(store, list.by_age[i]->path, NULL);
+        const struct stray_dir *dir = list.by_age[i];
+        if (dir->terms.since_ms > 0 && (dir->holds == NULL || wanted_bytes == UINT64_MAX)) {
+            grace_remove_dir(store, dir->path, NULL);
         }
     }
     stray_list_release(&list);
@@ -205,7 +207,8 @@ void store_expire_grace(struct store *store, int64_t now_ms)
     if (store->strays.prefixes.by_log.n > 0) {
         store_defer_work(store); /* a pass looks only at the first few */
     }
-    if (known->n == 0 || grace->job != NULL || !store_takes_changes(store)) {
+    if ((known->n == 0 && grace->hidden.all == 0) || grace->job != NULL ||
+        !store_takes_changes(store)) {
         return;
     }
     room_appended(store); /* other programs may fill the disk of an idle store */
@@ -233,13 +236,77 @@ void store_erase_journal(struct store *store, uint64_t max_age_ns)
 
 /* ---- making room ------------------------------------------------------------------------------*/
 
+/* Returns the free bytes above the reserve below which a disk is short of space. */
+static uint64_t grace_margin(uint64_t total_bytes)
+{
+    return min_u64(GIB(5), total_bytes / 10);
+}
+
+void grace_count_holds(struct store *store)
+{
+    const struct stray_list *known = &store->strays.known;
+    uint64_t bytes = 0;
+    for (size_t i = 0; known->has_holds && i < known->n; i++) {
+        const struct stray_dir *dir = &known->items[i];
+        if (dir->holds != NULL && dir->terms.since_ms > 0 &&
+            stray_dir_ends_ms(store, dir) == GRACE_HELD) {
+            bytes += dir->own_bytes;
+        }
+    }
+    store->strays.grace.held_bytes = bytes;
+}
+
+static bool grace_dirs_have_room(const struct store *store)
+{
+    return store->strays.known.grace_bytes > 0 && !store->strays.grace.is_exhausted;
+}
+
+/* Returns the time at which the first grace period began among the directories that can give way,
+ * or INT64_MAX. */
+static int64_t grace_oldest_ms(const struct store *store)
+{
+    const struct stray_list *known = &store->strays.known;
+    for (size_t i = 0; i < known->n && grace_dirs_have_room(store); i++) {
+        if (stray_dir_ends_ms(store, known->by_age[i]) < GRACE_HELD) {
+            return known->by_age[i]->terms.since_ms;
+        }
+    }
+    return INT64_MAX;
+}
+
+/* Returns true if hidden records are giving way. They do so before any younger directory. */
+static bool grace_release_hidden(struct store *store, uint64_t bytes)
+{
+    struct grace *grace = &store->strays.grace;
+    if (grace->hidden.unheld == 0) {
+        return false;
+    }
+    if (!journal_is_stuck(store->journal) && log_ops_free_segments(store)) {
+        removals_make_room(store);
+        return true; /* the measurement does not show that space yet */
+    }
+    const struct shortage shortage = { .bytes = max_u64(bytes, 1),
+                                       .before_ms = grace_oldest_ms(store),
+                                       .full_since_ns = grace->full_since_ns };
+    bool gives_way = grace->policy->makes_room(grace->policy, store, &shortage);
+    grace->hidden_is_stuck = !gives_way && grace->full_since_ns != 0;
+    return gives_way;
+}
+
 void grace_make_room(struct store *store, const struct disk_space *space)
 {
     struct grace *grace = &store->strays.grace;
-    uint64_t wanted_bytes = room_kept(store) + min_u64(GIB(5), space->total / 10);
+    uint64_t wanted_bytes = room_kept(store) + grace_margin(space->total);
+    grace_count_holds(store);
     bool is_short = grace_disk_lacks(space, wanted_bytes);
     bool has_failed = !list_empty(&store->writer.stuck) || journal_is_stuck(store->journal) ||
                       grace->checkpoint_failed;
+    if (!has_failed && !room_is_used_up(store)) {
+        grace->full_since_ns = 0;
+        grace->hidden_is_stuck = false;
+    } else if (grace->full_since_ns == 0) {
+        grace->full_since_ns = max_u64(loop_now_ns(store->loop), 1);
+    }
     if ((is_short || has_failed) &&
         (store->reclaim.n_files > 0 || store->removals.running != NULL)) {
         return; /* the space that is being freed may be enough */
@@ -250,6 +317,12 @@ void grace_make_room(struct store *store, const struct disk_space *space)
     }
     /* Segments that wait for their removal may be links to kept files, and hold their space. */
     if (is_short && !has_failed && grace_has_room_to_give(store) && removals_make_room(store)) {
+        return;
+    }
+    /* A quota or a lack of inodes does not say how many bytes are missing. */
+    uint64_t lacking = space->available < wanted_bytes ? wanted_bytes - space->available
+                                                       : grace->hidden.unheld / 4;
+    if ((is_short || has_failed) && grace_release_hidden(store, lacking)) {
         return;
     }
     if (is_short) {
@@ -274,18 +347,38 @@ void grace_make_room(struct store *store, const struct disk_space *space)
 bool grace_has_room_to_give(const struct store *store)
 {
     const struct grace *grace = &store->strays.grace;
-    return grace->policy != NULL && store->strays.known.grace_bytes > 0 && !grace->is_exhausted;
+    return grace->policy != NULL &&
+           (grace_dirs_have_room(store) || (grace->hidden.unheld > 0 && !grace->hidden_is_stuck) ||
+            loop_now_ns(store->loop) < grace->freeing_until_ns);
+}
+
+static uint64_t grace_unheld_bytes(const struct store *store)
+{
+    return store->strays.known.grace_bytes - store->strays.grace.held_bytes;
 }
 
 uint64_t grace_bytes(const struct store *store)
 {
-    return grace_has_room_to_give(store) ? store->strays.known.grace_bytes : 0;
+    const struct grace *grace = &store->strays.grace;
+    return (grace->policy != NULL && grace_dirs_have_room(store) ? grace_unheld_bytes(store) : 0) +
+           (grace->hidden_is_stuck ? 0 : grace->hidden.unheld);
 }
 
-uint64_t store_room_without_grace(const struct store *store)
+uint64_t store_room_without_grace(struct store *store)
 {
-    uint64_t available = store->space.available + store->strays.known.grace_bytes;
-    return available - min_u64(available, room_kept(store));
+    return room_left(store) + grace_unheld_bytes(store) + store->strays.grace.hidden.unheld;
+}
+
+bool store_room_is_settled(const struct store *store)
+{
+    const struct grace_job *job = store->strays.grace.job;
+    return !store_takes_changes(store) ||
+           ((job == NULL || job->wanted_bytes == 0) && !room_is_outdated(store));
+}
+
+uint64_t store_grace_margin(const struct store *store)
+{
+    return grace_margin(store->space.total);
 }
 
 uint64_t store_take_evictions(struct store *store)

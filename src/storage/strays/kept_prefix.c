@@ -113,7 +113,7 @@ static void prefix_run(struct job *job)
     prefix_add_sizes(op, max_i64(op->dir.start, extends ? old.end : 0), &all);
     int error = extends ? 0 : log_dir_make(path, &all.topic_id, path);
     error = error == 0 ? prefix_link_segments(op, path) : error;
-    error = error == 0 ? stray_write_records_note(path, &all) : error;
+    error = error == 0 ? stray_write_links_note(path, &all) : error;
     if (!extends) {
         error = error == 0 ? file_rename(path, all.path) : error;
         error = error == 0 ? dir_sync(op->log->store->path) : error;

@@ -41,6 +41,13 @@ static void stray_dir_release(struct stray_dir *dir)
     free(dir->path);
     free(dir->topic);
     free(dir->why);
+    free(dir->holds);
+}
+
+static struct stray_hold *stray_holds_dup(const struct stray_hold *holds)
+{
+    size_t size = STRAY_HOLDS * sizeof *holds;
+    return holds != NULL ? memcpy(mem_alloc(size), holds, size) : NULL;
 }
 
 void stray_list_release(struct stray_list *list)
@@ -85,14 +92,18 @@ static void stray_list_add(const struct store *store, struct stray_list *list, c
     if (!is_final && backup_is_marked(path)) {
         return;
     }
-    int64_t bytes = is_final ? (int64_t)known->bytes : stray_measure(path);
+    int64_t bytes = is_final ? (int64_t)known->file_bytes : stray_measure(path);
     struct stray_dir dir;
-    if (known != NULL && (int64_t)known->bytes == bytes &&
+    if (known != NULL && (int64_t)known->file_bytes == bytes &&
         known->terms.kind != STRAY_KIND_RECORDS && !stray_has_gained_note(known)) {
         dir = *known;
         dir.path = mem_strdup(path);
         dir.topic = mem_strdup(known->topic);
         dir.why = mem_strdup(known->why);
+        dir.holds = stray_holds_dup(known->holds);
+        if (uuid_equal(&dir.topic_id, &store->strays.checked)) {
+            dir.lacks_files = stray_lacks_files(&dir);
+        }
     } else {
         dir = (struct stray_dir){ .path = mem_strdup(path), .bytes = (uint64_t)max_i64(bytes, 0) };
         stray_describe(&dir, name);
@@ -104,6 +115,7 @@ static void stray_list_add(const struct store *store, struct stray_list *list, c
     list->items = mem_grow(list->items, &list->cap, list->n + 1, sizeof *list->items);
     list->items[list->n++] = dir;
     list->grace_bytes += dir.terms.since_ms > 0 ? dir.own_bytes : 0;
+    list->has_holds |= dir.holds != NULL;
     list->n_unused += stray_dir_is_unused(&dir);
 }
 
@@ -157,6 +169,7 @@ static void stray_dirs_scanned(struct job *job)
         strays->grace.is_exhausted &= strays->found.grace_bytes == 0;
         strays->known = strays->found;
         strays->found = (struct stray_list){ 0 };
+        grace_count_holds(store);
     }
     strays->scanning = false;
     strays->trims_at = 0;
@@ -172,9 +185,12 @@ void stray_dirs_work(struct store *store)
     /* Each of thousands of deletions would cause another scan. */
     bool waits = store->discards.n_running + strays->prefixes.by_log.n > STRAY_SCAN_DISCARDS_MAX &&
                  !store_is_short_of_space(store);
-    if (strays->outdated && !strays->scanning && !waits && store_takes_changes(store)) {
+    if (strays->outdated && !strays->scanning && !strays->is_holding && !waits &&
+        store_takes_changes(store)) {
         strays->outdated = false;
         strays->scanning = true;
+        strays->checked = strays->unchecked;
+        strays->unchecked = UUID_ZERO;
         store_job_start(store, &strays->job, stray_dirs_run_scan, stray_dirs_scanned);
     }
 }
@@ -187,13 +203,21 @@ void stray_dirs_scan(struct store *store)
     }
 }
 
+void stray_dirs_check_files(struct store *store, const struct uuid *topic_id)
+{
+    if (!uuid_is_zero(topic_id)) {
+        store->strays.unchecked = *topic_id;
+    }
+    stray_dirs_scan(store);
+}
+
 bool stray_dirs_are_settled(const struct store *store)
 {
     return !store_takes_changes(store) ||
            (!store->strays.outdated && !store->strays.scanning && store->discards.n_running == 0);
 }
 
-/* ---- reading and dropping ---------------------------------------------------------------------*/
+/* ---- reading, holding and dropping ------------------------------------------------------------*/
 
 struct stray_job {
     struct job job;
@@ -202,10 +226,11 @@ struct stray_job {
     int error;
 
     struct stray_read *read;
-    int64_t start, end;
+    struct stray_bounds bounds;
 
     char *to_path; /* the name under which a dropped directory is removed */
-    void (*dropped)(void *arg, int error);
+    struct stray_hold *holds;
+    void (*done)(void *arg, int error);
     void *arg;
 };
 
@@ -214,13 +239,14 @@ static void stray_job_free(struct stray_job *op)
     store_job_end(op->store);
     free(op->path);
     free(op->to_path);
+    free(op->holds);
     free(op);
 }
 
 static void stray_dir_run_read(struct job *job)
 {
     struct stray_job *op = container_of(job, struct stray_job, job);
-    op->error = stray_read_batches(op->path, op->start, op->end, op->read);
+    op->error = stray_read_batches(op->path, &op->bounds, op->read);
 }
 
 static void stray_dir_has_read(struct job *job)
@@ -233,7 +259,7 @@ static void stray_dir_has_read(struct job *job)
 int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stray_read *read)
 {
     read->batches = (struct buf){ 0 };
-    read->has_skipped = read->may_follow_gap = false;
+    read->has_skipped = read->may_follow_gap = read->lacks_files = false;
     read->file_boundary = 0;
     if (!store_takes_changes(store) || discards_write_to(store, dir->path)) {
         return -EIO;
@@ -243,11 +269,51 @@ int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stra
         .store = store,
         .path = mem_strdup(dir->path),
         .read = read,
-        .start = dir->start,
-        .end = dir->terms.kind == STRAY_KIND_RECORDS ? dir->end : INT64_MAX,
+        .bounds = stray_bounds_of(dir),
     };
     store->strays.read_until_ns = loop_now_ns(store->loop) + 60 * NS_PER_S;
     store_job_start(store, &op->job, stray_dir_run_read, stray_dir_has_read);
+    return -EINPROGRESS;
+}
+
+static void stray_dir_run_hold(struct job *job)
+{
+    struct stray_job *op = container_of(job, struct stray_job, job);
+    op->error = stray_write_holds(op->path, op->holds);
+}
+
+static void stray_dir_held(struct job *job)
+{
+    struct stray_job *op = container_of(job, struct stray_job, job);
+    op->store->strays.is_holding = false;
+    if (op->error == -EIO) {
+        store_fail(op->store, op->error, "hold a kept log");
+    }
+    op->done(op->arg, op->error);
+    stray_job_free(op);
+}
+
+int stray_dir_hold(struct store *store, const struct stray_dir *dir, const struct stray_hold *holds,
+                   void (*done)(void *arg, int error), void *arg)
+{
+    struct stray_dirs *strays = &store->strays;
+    if (!store_takes_changes(store) || discards_write_to(store, dir->path)) {
+        return -EIO;
+    }
+    if (strays->scanning || strays->is_holding || strays->grace.job != NULL) {
+        return -EAGAIN;
+    }
+    free(dir->holds);
+    strays->known.items[dir - strays->known.items].holds = stray_holds_dup(holds);
+    strays->known.has_holds = strays->is_holding = true;
+    grace_count_holds(store);
+    struct stray_job *op = mem_alloc(sizeof *op);
+    *op = (struct stray_job){ .store = store,
+                              .path = mem_strdup(dir->path),
+                              .holds = stray_holds_dup(holds),
+                              .done = done,
+                              .arg = arg };
+    store_job_start(store, &op->job, stray_dir_run_hold, stray_dir_held);
     return -EINPROGRESS;
 }
 
@@ -269,7 +335,7 @@ static void stray_dir_dropped(struct job *job)
         store_fail(op->store, op->error, "drop a stray log");
     }
     stray_dirs_scan(op->store);
-    op->dropped(op->arg, op->error == -ENOENT ? 0 : op->error);
+    op->done(op->arg, op->error == -ENOENT ? 0 : op->error);
     stray_job_free(op);
 }
 
@@ -284,7 +350,7 @@ int stray_dir_drop(struct store *store, const struct stray_dir *dir,
         .store = store,
         .path = mem_strdup(dir->path),
         .to_path = store_renamed_path(store, dir->topic, dir->partition, LOG_DIR_DELETE),
-        .dropped = done,
+        .done = done,
         .arg = arg,
     };
     store_job_start(store, &op->job, stray_dir_run_drop, stray_dir_dropped);

@@ -10,13 +10,18 @@
  *     since=1767225600000   0 for the log of a topic that was already being restored
  *     delay=-1
  *     name=…-stray    the directory's name
- *     end=1300        struct stray_dir; these three lines are only there for STRAY_KIND_RECORDS
- *     bytes=70000
+ *     files=7         the number of segment files with offsets from `start` on; from level 16 on,
+ *                     and only for the log of a deleted topic, whose files do not change
+ *     end=1300        struct stray_dir; these three lines are only there for links to the segments
+ *     bytes=70000     of a live log, which may append to the last of them
  *     own=65000
  *
  * A replica's removal may be cancelled after its note was written. Its grace period therefore holds
  * only under the name in the note. Other logs may have another name, since recovery completes an
  * interrupted removal under a new name.
+ *
+ * The file chronik-held has a line for each struct stray_hold: the target's id, a space and the
+ * time. The file stays when the restores end.
  *
  * Any file may be damaged or missing; what can be read is used. */
 #include "storage/internal.h"
@@ -27,8 +32,10 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <strings.h>
 
 #define STRAY_NOTE "chronik-stray"
+#define STRAY_HOLD "chronik-held"
 
 enum { STRAY_READ_BYTES = 512 * 1024, STRAY_READ_BATCHES = 500 }; /* the work of one turn */
 
@@ -41,6 +48,33 @@ bool stray_name_parse(struct text name, struct log_dir_name *ret_name)
     }
     return log_dir_parse(name, ret_name) ||
            log_dir_parse(text_part(name.data, name.len - len), ret_name);
+}
+
+/* Returns the number of segments that may have offsets from `start` on. */
+static int64_t stray_count_files(const struct found_segment *found, size_t n, int64_t start)
+{
+    size_t first = 0;
+    while (first + 1 < n && found[first + 1].base <= start) {
+        first++;
+    }
+    return (int64_t)(n - first);
+}
+
+/* Like stray_count_files(), for a directory; or -errno. */
+static int64_t stray_scan_files(const char *path, int64_t start)
+{
+    struct found_segment *found;
+    size_t n;
+    int error = scan_directory(path, &found, &n);
+    int64_t n_files = error == 0 ? stray_count_files(found, n, start) : error;
+    free(found);
+    return n_files;
+}
+
+bool stray_lacks_files(const struct stray_dir *dir)
+{
+    int64_t n_files = dir->n_files > 0 ? stray_scan_files(dir->path, dir->files_start) : -1;
+    return n_files >= 0 && n_files < dir->n_files;
 }
 
 /* ---- the note ---------------------------------------------------------------------------------*/
@@ -80,13 +114,21 @@ int stray_write_terms(const char *path, const char *stray_path, struct text topi
     if (terms->kind != STRAY_KIND_SET_ASIDE) {
         stray_put_terms(&more, stray_path, terms);
     }
+    int64_t n_files = terms->counts_files ? stray_scan_files(path, start) : 0;
+    if (n_files > 0) {
+        buf_printf(&more, "files=%" PRId64 "\n", n_files);
+    }
     return stray_save_note(path, topic, start, why, &more);
 }
 
-int stray_write_records_note(const char *path, const struct stray_dir *dir)
+int stray_write_links_note(const char *path, const struct stray_dir *dir)
 {
     struct buf more = { 0 };
-    stray_put_terms(&more, dir->path, &dir->terms);
+    if (dir->terms.kind == STRAY_KIND_SET_ASIDE) {
+        buf_printf(&more, "committed=%" PRId64 "\n", dir->committed);
+    } else {
+        stray_put_terms(&more, dir->path, &dir->terms);
+    }
     buf_printf(&more, "end=%" PRId64 "\nbytes=%" PRIu64 "\nown=%" PRIu64 "\n", dir->end, dir->bytes,
                dir->own_bytes);
     return stray_save_note(path, text_of(dir->topic), dir->start, dir->why, &more);
@@ -120,7 +162,8 @@ void stray_read_note(struct stray_dir *dir, struct text topic)
     arena_init(&arena, 0);
     bool has_note = file_load(file, KIB(1), &content) == 0;
     struct properties properties = { .rest = text_part((char *)content.data, content.len) };
-    struct stray_terms terms = { has_note ? STRAY_KIND_SET_ASIDE : STRAY_KIND_FOUND, 0, -1 };
+    struct stray_terms terms = { .kind = has_note ? STRAY_KIND_SET_ASIDE : STRAY_KIND_FOUND,
+                                 .delay_ms = -1 };
     bool has_terms = false, has_its_name = false;
     int64_t number;
     while (has_note && properties_next(&properties, &arena, &key, &value)) {
@@ -130,6 +173,8 @@ void stray_read_note(struct stray_dir *dir, struct text topic)
             text_to_i64(value, &dir->start);
         } else if (text_is(key, "committed")) {
             text_to_i64(value, &dir->committed);
+        } else if (text_is(key, "files")) {
+            text_to_i64(value, &dir->n_files);
         } else if (text_is(key, "end")) {
             text_to_i64(value, &dir->end);
         } else if (text_is(key, "bytes") && text_to_i64(value, &number) && number > 0) {
@@ -145,8 +190,10 @@ void stray_read_note(struct stray_dir *dir, struct text topic)
         } else if (text_is(key, "delay")) {
             text_to_i64(value, &terms.delay_ms);
         } else if (text_is(key, "name")) {
-            has_terms = true; /* the name is their last line */
-            has_its_name = text_is(value, strrchr(dir->path, '/') + 1);
+            has_terms = true;                               /* the name is their last line */
+            const char *name = strrchr(dir->path, '/') + 1; /* may be listed in another case */
+            has_its_name =
+                value.len == strlen(name) && strncasecmp(value.data, name, value.len) == 0;
         }
     }
     bool has_grace = terms.since_ms > 0 &&
@@ -155,7 +202,8 @@ void stray_read_note(struct stray_dir *dir, struct text topic)
     bool is_held = terms.since_ms == 0 && terms.kind == STRAY_KIND_DELETED && has_terms;
     if (!has_grace && !is_held) {
         bool is_found = terms.kind == STRAY_KIND_FOUND;
-        terms = (struct stray_terms){ is_found ? STRAY_KIND_FOUND : STRAY_KIND_SET_ASIDE, 0, -1 };
+        terms = (struct stray_terms){ .kind = is_found ? STRAY_KIND_FOUND : STRAY_KIND_SET_ASIDE,
+                                      .delay_ms = -1 };
     }
     dir->terms = terms;
     dir->topic = text_dup(topic);
@@ -177,6 +225,42 @@ int stray_set_aside(const char *path, const char *stray, const char *why)
     const struct stray_terms terms = { .kind = STRAY_KIND_FOUND };
     error = stray_write_terms(stray, stray, name.topic, 0, why, &terms);
     return file_error_is_full(error) ? 0 : error;
+}
+
+/* ---- the hold ---------------------------------------------------------------------------------*/
+
+int stray_write_holds(const char *path, const struct stray_hold *holds)
+{
+    char id[UUID_TEXT_LEN + 1], *file = mem_sprintf("%s/" STRAY_HOLD, path);
+    struct buf content = { 0 };
+    for (size_t i = 0; i < STRAY_HOLDS; i++) {
+        buf_printf(&content, "%s %" PRId64 "\n", uuid_format(&holds[i].target, id),
+                   holds[i].renewed_ms);
+    }
+    int error = file_replace(file, buf_bytes(&content));
+    buf_release(&content);
+    free(file);
+    return error;
+}
+
+static void stray_read_holds(struct stray_dir *dir)
+{
+    char *file = mem_sprintf("%s/" STRAY_HOLD, dir->path);
+    struct buf content = { 0 };
+    if (file_load(file, KIB(1), &content) == 0 && content.len > 0) {
+        struct text rest = text_part((char *)content.data, content.len);
+        dir->holds = mem_zalloc_array(STRAY_HOLDS, sizeof *dir->holds);
+        for (size_t i = 0; i < STRAY_HOLDS && rest.len > 0; i++) {
+            struct text line = text_cut(&rest, '\n');
+            struct stray_hold hold;
+            if (uuid_parse(text_cut(&line, ' '), &hold.target) &&
+                text_to_i64(line, &hold.renewed_ms)) {
+                dir->holds[i] = hold;
+            }
+        }
+    }
+    buf_release(&content);
+    free(file);
 }
 
 /* ---- the segments -----------------------------------------------------------------------------*/
@@ -232,6 +316,9 @@ static bool stray_find_end(struct stray_dir *dir, const struct found_segment *se
     int got = stray_scan_open(&scan, dir->path, segment, position) == 0;
     while (got == 1 || (got == -EBADMSG && scan_pass(&scan))) {
         got = scan_next(&scan, &b);
+        if (got == 1 && dir->limit > 0 && b.base_offset >= dir->limit) {
+            break;
+        }
         if (got == 1) {
             dir->end = batch_last_offset(&b) + 1;
             dir->last_epoch = b.leader_epoch;
@@ -262,12 +349,19 @@ void stray_describe(struct stray_dir *dir, const struct log_dir_name *name)
     size_t n;
     dir->partition = name->partition;
     dir->last_epoch = -1;
-    dir->own_bytes = dir->bytes;
+    dir->own_bytes = dir->file_bytes = dir->bytes;
     stray_read_note(dir, name->topic);
+    stray_read_holds(dir);
     log_dir_id(dir->path, &dir->topic_id);
     if (dir->terms.kind == STRAY_KIND_RECORDS) {
         return;
     }
+    dir->files_start = dir->start;
+    dir->lacks_files = stray_lacks_files(dir);
+    dir->limit = max_i64(dir->end, 0);
+    dir->end = 0;
+    dir->bytes = min_u64(dir->bytes, dir->file_bytes);
+    dir->own_bytes = min_u64(dir->own_bytes, dir->bytes);
     scan_directory(dir->path, &found, &n);
     stray_find_last(dir, found, n);
     /* Trims remove the first files of other logs, but a deleted topic's log stays as it was. */
@@ -278,10 +372,10 @@ void stray_describe(struct stray_dir *dir, const struct log_dir_name *name)
     free(found);
 }
 
-/* Takes batches with offsets in [start, end). The files of kept records may end within a batch that
- * their log was writing, so with an `end` only damage before a valid batch counts.
+/* Takes batches with offsets in [start, end). A shared file may end within a batch that its log was
+ * writing, so with `may_be_torn` only damage before a valid batch counts.
  * Returns 1 if the file continues after `end`, otherwise 0 or -errno. */
-static int stray_take_batches(struct scan *scan, int64_t start, int64_t end,
+static int stray_take_batches(struct scan *scan, int64_t start, int64_t end, bool may_be_torn,
                               struct stray_read *read)
 {
     bool has_skipped = false;
@@ -293,7 +387,7 @@ static int stray_take_batches(struct scan *scan, int64_t start, int64_t end,
         }
         has_skipped |= got == -EBADMSG;
         read->may_follow_gap |= has_skipped;
-        read->has_skipped |= has_skipped && (got == 1 || end == INT64_MAX);
+        read->has_skipped |= has_skipped && (got == 1 || !may_be_torn);
         if (got == -EBADMSG) {
             if (!scan_pass(scan)) {
                 break;
@@ -320,11 +414,25 @@ static bool stray_is_adjacent(const char *path, const struct found_segment *foun
     return before.end >= found[i].base;
 }
 
-int stray_read_batches(const char *path, int64_t start, int64_t end, struct stray_read *read)
+struct stray_bounds stray_bounds_of(const struct stray_dir *dir)
 {
+    bool is_series = dir->terms.kind == STRAY_KIND_RECORDS;
+    int64_t end = is_series ? dir->end : dir->limit > 0 ? dir->limit : INT64_MAX;
+    return (struct stray_bounds){ .start = dir->start,
+                                  .end = end,
+                                  .files_start = dir->files_start,
+                                  .n_files = dir->n_files,
+                                  .is_series = is_series,
+                                  .is_complete = dir->end >= end };
+}
+
+int stray_read_batches(const char *path, const struct stray_bounds *bounds, struct stray_read *read)
+{
+    int64_t start = bounds->start, end = bounds->end;
     struct found_segment *found;
     size_t n;
     int error = scan_directory(path, &found, &n);
+    read->lacks_files = stray_count_files(found, n, bounds->files_start) < bounds->n_files;
     bool continues = false; /* the previous file has batches beyond its part */
     for (size_t i = 0; i < n && found[i].base < end && error == 0 && read->batches.len == 0; i++) {
         if (found[i].base < read->segment || (i + 1 < n && found[i + 1].base <= start)) {
@@ -334,22 +442,23 @@ int stray_read_batches(const char *path, int64_t start, int64_t end, struct stra
             read->segment = found[i].base;
             read->position = 0;
             /* Kept records have no index with which to find the end of a file. */
-            bool is_adjacent = end < INT64_MAX ? continues : stray_is_adjacent(path, found, i);
+            bool is_adjacent = bounds->is_series ? continues : stray_is_adjacent(path, found, i);
             read->file_boundary = is_adjacent ? read->file_boundary : found[i].base;
         }
         int64_t from = start, to = end;
-        if (end < INT64_MAX) { /* several names may be links to one file */
+        if (bounds->is_series) { /* several names may be links to one file */
             from = max_i64(start, found[i].base);
             to = i + 1 < n ? min_i64(end, found[i + 1].base) : end;
         }
+        bool may_be_torn = bounds->is_series || (bounds->is_complete && i + 1 == n);
         struct scan scan;
         error = stray_scan_open(&scan, path, &found[i], read->position);
-        int got = error == 0 ? stray_take_batches(&scan, from, to, read) : error;
+        int got = error == 0 ? stray_take_batches(&scan, from, to, may_be_torn, read) : error;
         continues = got == 1;
         error = continues ? 0 : got;
         stray_scan_close(&scan);
     }
-    if (read->batches.len == 0 && end < INT64_MAX && !continues) {
+    if (read->batches.len == 0 && bounds->is_series && !continues) {
         read->file_boundary = end;
     }
     free(found);

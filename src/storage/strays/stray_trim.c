@@ -206,12 +206,13 @@ static uint64_t trim_spared_bytes(const struct store *store)
 }
 
 /* Returns false if the partition's log has nothing new to compare with the stray. A suffix that was
- * copied for a truncation equals the log until that truncation. */
+ * copied for a truncation equals the log until that truncation, and a kept range is meant to
+ * outlast the log. */
 static bool trim_start(struct store *store, const struct stray_dir *dir)
 {
     struct log *log = store_find(store, &dir->topic_id, dir->partition);
     if (log == NULL || log->has_kept_suffix || log->damage != NULL || log->start > dir->start ||
-        !list_empty(&log->ops)) {
+        discard_is_kept_range(dir) || !list_empty(&log->ops)) {
         return false;
     }
     if (dir->wanted_bytes > 0 &&

@@ -152,8 +152,17 @@ int64_t log_last_stable_offset(struct log *log, int64_t high_watermark)
     for (size_t i = 0; i < t->n_ended; i++) {
         end = min_i64(end, t->ended[i].first);
     }
-    end = min_i64(end, min_i64(txns_first_open(&t->txns), t->first_unknown));
+    end = min_i64(end, txns_first_open(&t->txns));
     return max_i64(end, log->start);
+}
+
+int64_t log_decided_end(struct log *log, int64_t high_watermark)
+{
+    int64_t end = log_last_stable_offset(log, high_watermark);
+    if (log_is_searching_txns(log)) {
+        end = min_i64(end, max_i64(log_txns(log)->first_unknown, log->start));
+    }
+    return end;
 }
 
 static int by_first_offset(const void *a, const void *b)
@@ -245,4 +254,16 @@ bool log_knows_aborted(struct log *log, int64_t offset, const struct chain *batc
 bool log_is_searching_txns(const struct log *log)
 {
     return log_txns(log) != NULL && log_txns(log)->first_unknown != INT64_MAX;
+}
+
+void log_resume_txn_search(struct log *log)
+{
+    if (log_is_searching_txns(log)) {
+        txn_search_start(log);
+    }
+}
+
+bool log_txn_index_was_rejected(const struct log *log)
+{
+    return log_txns(log) != NULL && log_txns(log)->was_index_rejected;
 }

@@ -50,6 +50,7 @@ struct log_txns {
         first_unknown;
     uint32_t n_forgotten; /* see log_aborted_forgotten() */
     int64_t plain_to;     /* readers have met no transaction between the log start and here */
+    bool was_index_rejected;
 };
 
 /* The log's transactions; NULL: it has none. */

@@ -171,6 +171,7 @@ void log_load_txns(struct log *log)
             txns_forget(&t->txns, 0, INT64_MAX);
             log_unsave_txns(log);
             log->aborted_from = log->end;
+            t->was_index_rejected = true;
         }
         t->crc = 0;
         t->n_in_crc = 0;

@@ -5,6 +5,7 @@
 
 #include <chronik/base/map.h>
 #include <chronik/storage/log.h>
+#include <chronik/storage/txn_marker.h>
 #include <chronik/storage/producers.h>
 
 struct txns {
@@ -12,11 +13,6 @@ struct txns {
     struct aborted_txn *aborted; /* in order of their markers */
     size_t n_aborted, cap_aborted;
 };
-
-enum marker_kind { TXN_NO_MARKER, TXN_ABORT, TXN_COMMIT };
-
-/* Returns the kind of marker in a control batch. */
-enum marker_kind txn_marker_of(const struct batch *b);
 
 static inline bool is_control_batch(const struct batch *b)
 {

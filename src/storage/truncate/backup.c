@@ -234,33 +234,99 @@ static bool backup_may_have_marker(const char *dir, const struct segment_file *s
     return got != 0;
 }
 
-/* A marker in the suffix may commit earlier records that the other history aborts. So the copy
- * begins with the transactions that are open at `offset`, or with the log if those are unknown. */
-static int64_t backup_suffix_start(const char *dir, int64_t offset)
+/* Returns the first offset of the transactions that are open at `offset`, or `offset` if none is.
+ * Returns 0 if they are unknown. */
+static int64_t backup_open_since(const char *dir, const struct segment_file *files, size_t n,
+                                 int64_t offset)
+{
+    struct producers *producers = NULL;
+    bool has_bad_crc = false;
+    int error =
+        producers_rebuild(dir, files, n, files[0].base, offset, 0, 0, &producers, &has_bad_crc);
+    offset = error == 0 && !has_bad_crc ? backup_before_open_txns(producers, offset) : 0;
+    producers_free(producers);
+    return offset;
+}
+
+/* Sets both results even after an error. The caller frees the list. */
+static int backup_list_files(const char *dir, struct segment_file **files, size_t *n)
 {
     struct found_segment *found;
-    size_t n;
-    bool has_marker = scan_directory(dir, &found, &n) != 0;
-    struct segment_file *files = mem_zalloc_array(n + 1, sizeof *files);
-    for (size_t i = 0; i < n; i++) {
+    int error = scan_directory(dir, &found, n);
+    *files = mem_zalloc_array(*n + 1, sizeof **files);
+    for (size_t i = 0; i < *n; i++) {
         char *path = log_file_in(dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, found[i].base);
-        files[i] = (struct segment_file){ found[i].base, (uint64_t)max_i64(file_length(path), 0) };
+        (*files)[i] =
+            (struct segment_file){ found[i].base, (uint64_t)max_i64(file_length(path), 0) };
         free(path);
-        if (!has_marker && (i + 1 == n || found[i + 1].base > offset)) {
-            has_marker = backup_may_have_marker(dir, &files[i], offset);
-        }
+    }
+    free(found);
+    return error;
+}
+
+/* A marker in the copy may commit earlier records that the other history aborts. So the copy begins
+ * with the transactions that are open at the offset, or with the log if those are unknown. */
+static int64_t backup_widen(const char *dir, int64_t offset)
+{
+    struct segment_file *files;
+    size_t n;
+    bool has_marker = backup_list_files(dir, &files, &n) != 0;
+    for (size_t i = 0; i < n && !has_marker; i++) {
+        has_marker = (i + 1 == n || files[i + 1].base > offset) &&
+                     backup_may_have_marker(dir, &files[i], offset);
     }
     if (has_marker) {
-        struct producers *producers = NULL;
-        bool has_bad_crc = false;
-        int error =
-            producers_rebuild(dir, files, n, files[0].base, offset, 0, 0, &producers, &has_bad_crc);
-        offset = error == 0 && !has_bad_crc ? backup_before_open_txns(producers, offset) : 0;
-        producers_free(producers);
+        offset = backup_open_since(dir, files, n, offset);
     }
     free(files);
-    free(found);
     return offset;
+}
+
+static int backup_link_file(const struct backup_links *links, const struct segment_file *file)
+{
+    char *from = log_file_in(links->dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, file->base);
+    char *to = log_file_in(links->to_dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, file->base);
+    struct disk_space space;
+    int error = file_link(from, to);
+    if (links->is_only_copy && error != 0 && !backup_is_unreadable(error) &&
+        !file_error_is_full(error)) { /* the file system has no hard links */
+        bool lacks_room = dir_space(links->to_dir, &space) == 0 &&
+                          space.available < links->spared_bytes + file->bytes;
+        error = lacks_room ? -ENOSPC : backup_copy_file(from, 0, to);
+    }
+    free(from);
+    free(to);
+    return error == -ENOENT ? 0 : error;
+}
+
+int backup_link(struct backup_links *links)
+{
+    struct segment_file *files;
+    size_t n, after = 0;
+    int error = backup_list_files(links->dir, &files, &n);
+    while (after < n && files[after].base < links->limit &&
+           (files[after].base < links->end ||
+            (links->is_only_copy &&
+             backup_open_since(links->dir, files, n, files[after].base) < links->end))) {
+        after++;
+    }
+    if (links->is_only_copy && n > 0 && links->start > files[0].base) {
+        links->start = backup_open_since(links->dir, files, n, links->start);
+    }
+    if (error == 0 || backup_is_unreadable(error)) {
+        error = log_dir_make(links->to_dir, links->topic_id, links->to_dir);
+    }
+    for (size_t i = 0; i < after && error == 0; i++) {
+        if (i + 1 == n || files[i + 1].base > links->start) {
+            int64_t end = i + 1 < n ? files[i + 1].base : links->limit;
+            error = backup_link_file(links, &files[i]);
+            links->bytes += files[i].bytes;
+            links->own_bytes += end <= links->end ? files[i].bytes : 0;
+        }
+    }
+    links->limit = after < n ? min_i64(links->limit, files[after].base) : links->limit;
+    free(files);
+    return error == 0 ? log_dir_sync(links->to_dir) : error;
 }
 
 /* Goes from the last segment back to the one with the offset. A .swap file is output that a
@@ -270,7 +336,7 @@ int backup_copy(const char *dir, const char *to_dir, const struct uuid *topic_id
     struct dir_entry *entries = NULL;
     size_t n = 0;
     int64_t base = INT64_MAX;
-    offset = backup_suffix_start(dir, offset);
+    offset = backup_widen(dir, offset);
     int error = dir_list(dir, &entries, &n);
     if (error == 0 || backup_is_unreadable(error)) {
         error = log_dir_make(to_dir, topic_id, to_dir);

@@ -19,9 +19,27 @@ int backup_mark(const char *dir, const struct backup_range *range);
 /* Returns true if the directory has a valid mark. Blocking. */
 bool backup_is_marked(const char *dir);
 
-/* Makes a directory of that topic, with copies of the batches that have records at or above
- * `offset`, and of the transactions that end there. Blocking, and durable: 0 or -errno. */
+/* Makes a directory of that topic, with copies of the batches that have records from `offset` on,
+ * and of the transactions that span that offset. Blocking, and durable: 0 or -errno. */
 int backup_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, int64_t offset);
+
+struct backup_links {
+    const char *dir, *to_dir;
+    const struct uuid *topic_id;
+    int64_t start, end;
+
+    /* Includes the transactions that span either bound, which may lower `start`. A segment that
+     * cannot be linked is copied, if that leaves `spared_bytes` free. */
+    bool is_only_copy;
+    uint64_t spared_bytes;
+
+    int64_t limit;      /* in: the log's end; out: the end of the linked segments */
+    uint64_t bytes;     /* out: of those segments */
+    uint64_t own_bytes; /* out: of those that the log no longer needs once it starts at `end` */
+};
+
+/* Like backup_copy(), with hard links to the segments that have records in [start, end). */
+int backup_link(struct backup_links *links);
 
 /* Returns the position after the valid batches below `offset` in the segment `*base`, and moves
  * `*base` to the offset at that position. Blocking. */

@@ -15,6 +15,9 @@ enum { DISCARD_JOBS_MAX = 8 };
  * lost log. Each directory costs several flushes, so a store keeps only about this many. */
 enum { DISCARD_UNUSED_MAX = 1000 };
 
+/* The note's reason also marks the strays of log_keep_range() across restarts. */
+#define DISCARD_WHY_RANGE "neither the bucket nor the leader had these records"
+
 /* The precondition of each reason, and the fate of the files. */
 static const struct discard_rule {
     bool needs_copy, needs_empty;
@@ -70,17 +73,31 @@ struct discard_op {
     int64_t start;     /* of the log */
     int64_t committed; /* as in struct stray_dir */
     struct backup_range range;
-    bool copies; /* copies the records from `offset` on; the log stays */
+    bool copies; /* copies the records [offset, end); the log stays */
     bool fails_if_full;
-    int64_t offset;
+    int64_t offset, end;    /* `end` is INT64_MAX for a suffix */
+    uint64_t lsn;           /* of a range: a checkpoint that covers this has it in files */
+    int64_t log_end;        /* when the copy of a range began */
+    uint32_t n_truncations; /* of the log, when the copy of a range began */
+    char *draft;            /* the name of a range's directory until it is complete */
+    uint64_t spared_bytes;  /* as in struct backup_links */
     int error;
     uint64_t retries_at; /* the job is not repeated before stats.checkpoints reaches this */
 };
 
-/* Returns true if the whole log is durable in its files. */
-static bool discard_is_saved(const struct log *log)
+static bool discard_copies_range(const struct discard_op *op)
 {
+    return op->copies && op->end < INT64_MAX;
+}
+
+/* Returns true if the records are durable in their files. Only a range allows further appends. */
+static bool discard_is_saved(const struct discard_op *op)
+{
+    const struct log *log = op->log;
     const struct segment *last = log_last_segment(log);
+    if (discard_copies_range(op)) {
+        return op->lsn <= log->store->checkpoints.saved_lsn;
+    }
     return log->tail.written == log->tail.end &&
            (last == NULL || last->lsn <= log->store->checkpoints.saved_lsn);
 }
@@ -91,9 +108,9 @@ static void discard_check_invariants(const struct discard_op *op)
     check((op->state == DISCARD_OP_WORKING) == (op->log->discarding == op));
     check((op->state == DISCARD_OP_DELETING) == list_empty(&op->link));
     if (op->state == DISCARD_OP_WORKING) {
-        check(op->dir != NULL && !log_is_deleted(op->log) && discard_is_saved(op->log));
+        check(op->dir != NULL && !log_is_deleted(op->log) && discard_is_saved(op));
     } else if (op->state == DISCARD_OP_DELETING) { /* rule 25: only a grace period may be cut */
-        check(!op->copies && (op->gives_up || (op->error == 0 && discard_is_saved(op->log))));
+        check(!op->copies && (op->gives_up || (op->error == 0 && discard_is_saved(op))));
     }
 }
 
@@ -117,6 +134,11 @@ static void discard_finish(struct discard_op *op, int error)
     struct store *store = log->store;
     list_remove(&op->link);
     store->discards.n_running--;
+    if (error == 0 && discard_copies_range(op) && op->terms.since_ms == 0) {
+        log->kept_range.from = op->offset;
+        log->kept_range.to = op->end;
+        log->kept_range.n_truncations = op->n_truncations;
+    }
     if (op->copies || op->makes_dir) {
         stray_dirs_scan(store);
     }
@@ -130,6 +152,7 @@ static void discard_finish(struct discard_op *op, int error)
     }
     free(op->dir);
     free(op->log_dir);
+    free(op->draft);
     free(op);
     log_unref(log);
 }
@@ -154,9 +177,46 @@ static void discard_delete(struct discard_op *op, const char *to_dir)
     log_op_delete(op->log, to_dir, discard_deleted, op);
 }
 
+/* After a crash, the next start removes the draft. */
+static int discard_link_range(const struct discard_op *op)
+{
+    struct backup_links links = { .dir = op->log_dir,
+                                  .to_dir = op->draft,
+                                  .topic_id = &op->topic_id,
+                                  .start = op->offset,
+                                  .end = op->end,
+                                  .is_only_copy = op->terms.since_ms == 0,
+                                  .spared_bytes = op->spared_bytes,
+                                  .limit = op->log_end };
+    int error = backup_link(&links);
+    const struct stray_dir dir = { .terms = op->terms,
+                                   .path = op->dir,
+                                   .topic = op->log->topic,
+                                   .why = mem_strdup(op->why),
+                                   .start = max_i64(op->start, links.start),
+                                   .end = links.limit,
+                                   .committed = op->committed,
+                                   .bytes = links.bytes,
+                                   .own_bytes = links.own_bytes };
+    if (error == 0) {
+        error = stray_write_links_note(op->draft, &dir);
+        error = links.is_only_copy && file_error_is_full(error) ? 0 : error; /* stays without it */
+    }
+    free(dir.why);
+    error = error == 0 ? file_rename(op->draft, op->dir) : error;
+    if (error != 0) {
+        dir_remove_all(op->draft);
+    }
+    return error == 0 ? dir_sync(op->log->store->path) : error;
+}
+
 static void discard_run(struct job *job)
 {
     struct discard_op *op = container_of(job, struct discard_op, job);
+    if (discard_copies_range(op)) {
+        op->error = discard_link_range(op);
+        return;
+    }
     if (op->copies) {
         op->error = backup_copy(op->log_dir, op->dir, &op->topic_id, op->offset);
     } else if (op->makes_dir) {
@@ -170,7 +230,7 @@ static void discard_run(struct job *job)
                                       text_of(op->log->topic), op->start, op->why, &op->terms);
     } else if (op->error == 0) {
         op->error = stray_write_note(op->copies ? op->dir : op->log_dir, text_of(op->log->topic),
-                                     op->start, op->committed, DISCARD_RULES[op->reason].why_kept);
+                                     op->start, op->committed, op->why);
     }
     if (op->error == 0 && (op->copies || op->makes_dir)) {
         op->error = dir_sync(op->log->store->path);
@@ -231,14 +291,17 @@ void discards_work(struct store *store)
         bool is_ready = op->state == DISCARD_OP_READY;
         if (op->discard == NULL || log_is_deleted(op->log) || !store_takes_changes(store)) {
             discard_finish(op, -EIO);
+        } else if (op->gives_up && !is_ready && op->copies) {
+            discard_finish(op, -ENOSPC);
         } else if (op->gives_up && !is_ready) {
             discard_delete(op, NULL);
         } else if (op->copies && (is_ready || (op->fails_if_full && op->error != 0))) {
             discard_finish(op, op->error);
         } else if (op->copies && cleaner_works_on(op->log)) {
             cleaner_stop(store); /* it would replace files while they are being copied */
-        } else if (!discard_is_saved(op->log) ||
-                   ((op->copies || !op->log->has_dir) && !list_empty(&op->log->ops))) {
+        } else if (!discard_is_saved(op) ||
+                   ((op->copies || op->terms.counts_files || !op->log->has_dir) &&
+                    !list_empty(&op->log->ops))) {
             checkpoint_request(store); /* an operation may change or create the directory */
         } else if (store->stats.checkpoints < op->retries_at) {
             continue;
@@ -250,6 +313,7 @@ void discards_work(struct store *store)
             op->makes_dir = op->terms.since_ms > 0 && !op->log->has_dir;
             op->start = op->log->start;
             op->committed = discard_committed_end(op->log);
+            op->spared_bytes = room_kept(store);
             op->range = backup_range_of(op->log);
             store_job_start(store, &op->job, discard_run, discard_ran);
         } else {
@@ -263,7 +327,7 @@ bool discards_hold_name(const struct log *log)
     list_each (link, &log->store->discards.waiting) {
         const struct log *other = container_of(link, struct discard_op, link)->log;
         if (other != log && other->partition == log->partition &&
-            strcmp(other->topic, log->topic) == 0) {
+            store_names_match(log->store, log_topic(other), log_topic(log))) {
             list_remove(link);
             list_push_front(&log->store->discards.waiting, link);
             return true;
@@ -317,6 +381,7 @@ static struct discard_op *discard_begin(struct log *log, struct discard *discard
     state_start(DISCARD_OP_STATES, &op->state, DISCARD_OP_WAITING);
     op->discard = discard;
     op->reason = discard->reason;
+    op->why = DISCARD_RULES[op->reason].why_kept;
     op->log = log_ref(log);
     if (log->state != LOG_LEAVING) { /* thousands may leave in one turn, and are named later */
         discard_name(op);
@@ -350,6 +415,7 @@ static bool discard_begin_grace(struct log *log, struct discard *discard)
     }
     struct discard_op *op = discard_begin(log, discard);
     op->terms = has_appeared ? (struct stray_terms){ .kind = STRAY_KIND_FOUND } : terms;
+    op->terms.counts_files &= is_whole && log->start < log->end;
     op->why = has_appeared ? "it was moved into the log directory by hand" : why;
     if (is_deleted) {
         op->discard = &op->own;
@@ -404,17 +470,71 @@ bool log_is_prefix_of(const struct log *log, const struct log *other)
            (last >= other->start && log_epoch_at(log, last) == log_epoch_at(other, last));
 }
 
+static struct discard_op *discard_begin_copy(struct log *log, int64_t from, int64_t to,
+                                             struct discard *discard)
+{
+    struct discard_op *op = discard_begin(log, discard);
+    op->reason = DISCARD_DIVERGED;
+    op->why = DISCARD_RULES[op->reason].why_kept;
+    op->copies = true;
+    op->fails_if_full = discard->fails_if_full;
+    op->offset = from;
+    op->end = to;
+    return op;
+}
+
 int log_keep_suffix(struct log *log, int64_t offset, struct discard *discard)
 {
     if (!store_takes_changes(log->store)) {
         return -EIO;
     }
-    struct discard_op *op = discard_begin(log, discard);
-    op->reason = DISCARD_DIVERGED;
-    op->copies = log->has_kept_suffix = true;
-    op->fails_if_full = discard->fails_if_full;
-    op->offset = offset;
+    discard_begin_copy(log, offset, INT64_MAX, discard);
+    log->has_kept_suffix = true;
     return -EINPROGRESS;
+}
+
+int log_keep_range(struct log *log, int64_t from, int64_t to, struct discard *discard)
+{
+    check(log->start <= from && from < to && to <= log->end);
+    if (!store_takes_changes(log->store)) {
+        return -EIO;
+    }
+    struct stray_terms terms = { 0 };
+    if (discard->has_grace &&
+        (store_is_short_of_space(log->store) || !grace_begin(log, STRAY_KIND_REPLICA, &terms) ||
+         terms.since_ms == 0)) {
+        return -EPERM;
+    }
+    const struct segment *last = log_last_segment(log); /* markers may lie anywhere after `to` */
+    struct discard_op *op = discard_begin_copy(log, from, to, discard);
+    op->terms = terms;
+    op->why = discard->has_grace
+                  ? "the log start offset passed these records while the replica was away"
+                  : DISCARD_WHY_RANGE;
+    op->draft = log_renamed_path(log, LOG_DIR_DELETE);
+    op->lsn = last != NULL ? last->lsn : 0;
+    op->log_end = log->end;
+    op->n_truncations = log->n_truncations;
+    return -EINPROGRESS;
+}
+
+bool discard_is_kept_range(const struct stray_dir *dir)
+{
+    return strcmp(dir->why, DISCARD_WHY_RANGE) == 0;
+}
+
+bool log_has_kept_range(const struct log *log, int64_t from, int64_t to)
+{
+    const struct stray_list *known = &log->store->strays.known;
+    bool is_kept = log->kept_range.from <= from && to <= log->kept_range.to &&
+                   log->kept_range.n_truncations == log->n_truncations;
+    for (size_t i = 0; i < known->n && !is_kept; i++) {
+        const struct stray_dir *dir = &known->items[i];
+        is_kept = dir->partition == log->partition && uuid_equal(&dir->topic_id, &log->topic_id) &&
+                  dir->start <= from && to <= dir->end && dir->end <= log->end &&
+                  discard_is_kept_range(dir) && dir->last_epoch == log_epoch_at(log, dir->end - 1);
+    }
+    return is_kept;
 }
 
 void log_discard_cancel(struct discard *discard)

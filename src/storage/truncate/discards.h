@@ -7,6 +7,7 @@
 
 struct log;
 struct store;
+struct stray_dir;
 
 struct discards {
     struct list waiting;       /* of struct discard_op, until a checkpoint covers their log */
@@ -25,6 +26,9 @@ bool discards_hold_name(const struct log *log);
 
 /* Returns true if the log's files are being copied or set aside. It is not compacted meanwhile. */
 bool discards_work_on(const struct log *log);
+
+/* Returns true for a permanent stray of log_keep_range(). */
+bool discard_is_kept_range(const struct stray_dir *dir);
 
 /* Called when the cleaner has left a log, for which a copy may wait. */
 void discards_wake(struct store *store);

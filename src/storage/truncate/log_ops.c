@@ -238,14 +238,17 @@ static void start_deletion(struct log_op *op)
     log_op_start_job(op);
 }
 
-/* Segments that remote storage has are removed without a delay. */
+/* Segments are removed without a delay if remote storage has them, or if kept data would have to
+ * give way for their space. */
 static void finish_new_start(struct log_op *op)
 {
     struct log *log = op->log;
     struct store *store = log->store;
     bool has_producers = op->job.producers_files.len > 0 && !log_is_deleted(log);
+    bool is_urgent = log->first < op->offset ||
+                     (store_is_short_of_space(store) && grace_has_room_to_give(store));
     while (op->n_removed < op->n_gone) {
-        remove_segment(log, op->gone[op->n_removed++], log->first < op->offset ? 0 : delay_ns(log));
+        remove_segment(log, op->gone[op->n_removed++], is_urgent ? 0 : delay_ns(log));
         store->stats.deleted_segments++;
     }
     if (has_producers &&
@@ -301,6 +304,29 @@ static void log_op_try(struct log_op *op)
         start_deletion(op);
     } else {
         log_op_finish(op, 0);
+    }
+}
+
+bool log_ops_free_segments(const struct store *store)
+{
+    list_each (link, &store->log_ops) {
+        const struct log_op *op = container_of(link, struct log_op, link);
+        if (op->kind == JOURNAL_LOG_START && op->n_removed < op->n_gone) {
+            return true;
+        }
+    }
+    return removals_pending(store);
+}
+
+void log_ops_each_dropped(const struct store *store,
+                          void (*visit)(void *arg, const struct log *log, int64_t base), void *arg)
+{
+    list_each (link, &store->log_ops) {
+        const struct log_op *op = container_of(link, struct log_op, link);
+        bool drops = op->kind == JOURNAL_LOG_START && !log_is_deleted(op->log);
+        for (uint32_t i = op->n_removed; drops && i < op->n_gone; i++) {
+            visit(arg, op->log, op->gone[i]->base);
+        }
     }
 }
 
@@ -364,7 +390,7 @@ bool log_ops_deleting(const struct store *store, const char *topic, int32_t part
     list_each (link, &store->log_ops) {
         struct log_op *op = container_of(link, struct log_op, link);
         if (op->kind == JOURNAL_DELETE && op->log->partition == partition &&
-            strcmp(op->log->topic, topic) == 0) {
+            store_names_match(store, log_topic(op->log), text_of(topic))) {
             return true;
         }
     }
@@ -618,6 +644,7 @@ void log_op_delete(struct log *log, const char *to_dir, void (*done)(void *arg, 
         log->remote->deleted(log->remote);
     }
     map_remove(&store->logs, &log->node);
+    case_twins_remove(log);
     store->n_damaged -= log->damage != NULL || log->suspect;
     tail_truncate(&log->tail, &store->slabs, log->tail.first);
     take_segments(op, 0, log->n_segments);

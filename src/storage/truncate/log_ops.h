@@ -29,6 +29,13 @@ bool log_await_ops(struct log *log, struct log_op_wait *wait);
 /* Starts the file work of operations that are ready; fails them if the store is offline. */
 void log_ops_work(struct store *store);
 
+/* Returns true if a new log start has deleted segments whose files still exist. */
+bool log_ops_free_segments(const struct store *store);
+
+/* Visits the segments below a new log start that are not yet handed to remove_segment(). */
+void log_ops_each_dropped(const struct store *store,
+                          void (*visit)(void *arg, const struct log *log, int64_t base), void *arg);
+
 /* The journal is durable up to `lsn`. */
 void log_ops_durable(struct store *store, uint64_t lsn);
 

@@ -219,6 +219,7 @@ void removals_each(const struct store *store,
             visit(arg, removal->log, removal->base);
         }
     }
+    log_ops_each_dropped(store, visit, arg);
 }
 
 static void due(struct timer *timer)

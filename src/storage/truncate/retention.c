@@ -49,45 +49,61 @@ static struct log_retired describe_segment(const struct log *log, uint32_t i,
     };
 }
 
-static uint32_t count_expired(const struct log *log, const struct log_limits *limits)
+/* Returns the index after the last expired segment, and sets `*ret_first` to that of the first. */
+static uint32_t find_expired(const struct log *log, const struct log_limits *limits,
+                             uint32_t *ret_first)
 {
     int64_t below = min_i64(limits->below, log->high_watermark);
     uint64_t bytes = limits->bytes >= 0 ? log_size(log) : 0;
-    uint32_t n = 0;
-    for (; n < log->n_segments && log_segment_end(log, n) <= below; n++) {
-        struct log_retired segment = describe_segment(log, n, limits);
+    uint32_t i = 0;
+    for (; i < log->n_segments && limits->from > log->start &&
+           log_segment_end(log, i) <= limits->from;
+         i++) {
+        bytes -= log->segments[i]->bytes;
+    }
+    *ret_first = i;
+    for (; i < log->n_segments && log_segment_end(log, i) <= below; i++) {
+        struct log_retired segment = describe_segment(log, i, limits);
         bytes -= segment.bytes;
         if (!segment.too_old && (limits->bytes < 0 || bytes < (uint64_t)limits->bytes)) {
             break;
         }
     }
-    return n;
+    return i;
 }
 
 int64_t log_expired_end(const struct log *log, const struct log_limits *limits)
 {
-    uint32_t n = count_expired(log, limits);
-    return n > 0 ? max_i64(log_segment_end(log, n - 1), log->start) : log->start;
+    uint32_t first, n = find_expired(log, limits, &first);
+    int64_t start = max_i64(log->start, limits->from);
+    return n > first ? max_i64(log_segment_end(log, n - 1), start) : start;
 }
 
 /* Moves the log start past the expired segments, or leaves that to the grace policy, and only then
- * reports them. */
+ * reports them. Hidden records do not count (rule H5). */
 static void delete_old(struct log *log, int64_t now_ms)
 {
     const struct store *store = log->store;
-    const struct log_limits limits = { now_ms, log->config.retention_ms,
-                                       log->config.retention_bytes, INT64_MAX, false };
-    uint32_t n = count_expired(log, &limits);
+    int64_t start = log_visible_start(log);
+    struct log_limits limits = { .now_ms = now_ms,
+                                 .ms = log->config.retention_ms,
+                                 .bytes = log->config.retention_bytes,
+                                 .from = start,
+                                 .below = INT64_MAX };
+    uint32_t first, n = find_expired(log, &limits, &first);
+    n -= first;
     if (n == 0) {
         return;
     }
     struct log_retired *gone = mem_zalloc_array(n, sizeof *gone);
     for (uint32_t i = 0; i < n; i++) {
-        gone[i] = describe_segment(log, i, &limits);
+        gone[i] = describe_segment(log, first + i, &limits);
     }
     int64_t end = gone[n - 1].end;
-    if (end > log->start &&
-        (grace_takes_expired(log, end) || log_move_start(log, end, NULL, NULL) == 0)) {
+    limits.from = 0;
+    bool spares_hidden = start > log->start && log_expired_end(log, &limits) < start;
+    if (end > start && (grace_takes_expired(log, end, spares_hidden) ||
+                        log_move_start(log, end, NULL, NULL) == 0)) {
         for (size_t i = 0; i < n && store->events->retired != NULL; i++) {
             store->events->retired(store->arg, log, &gone[i]);
         }

@@ -3,7 +3,10 @@
 #define CHRONIK_SRC_STORAGE_TRUNCATE_RETENTION_H
 
 #include <chronik/storage/age.h>
+#include <stdbool.h>
 
+struct log;
+struct segment;
 struct store;
 struct retention_run;
 
@@ -18,5 +21,9 @@ struct retention {
 /* Returns the time last given to store_set_time(), advanced by the monotonic clock; 0: none was. */
 int64_t retention_time_ms(const struct store *store);
 void retention_stop(struct store *store);
+
+/* Returns true if the next append has to begin a new segment, because `last` has only hidden
+ * records. */
+bool log_hidden_ends_segment(const struct log *log, const struct segment *last, int64_t now_ms);
 
 #endif

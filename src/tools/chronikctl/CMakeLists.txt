@@ -57,6 +57,7 @@ chronik_layer(ctl
     commands/cluster/top_sample.c
     commands/cluster/upgrade.c
     commands/copy/dump.c
+    commands/copy/merge.c
     commands/copy/progress.c
     commands/copy/sink.c
     commands/copy/target.c
@@ -118,7 +119,10 @@ chronik_layer(ctl
     commands/security/users.c
     commands/storage/log_dump.c
     commands/storage/remote.c
+    commands/storage/in_place.c
+    commands/storage/in_place_groups.c
     commands/storage/kept.c
+    commands/storage/kept_gaps.c
     commands/storage/kept_offsets.c
     commands/storage/kept_restore.c
     commands/storage/log_restore.c

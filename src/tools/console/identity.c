@@ -207,9 +207,7 @@ static void identity_set_login(const struct identity *identity, bool serves_regi
         login->password = arena_text(&shell->line, text_of(identity->secret));
         return;
     }
-    login->oauth = oauth_new(&(struct oauth_options){ .url = "" });
-    login->oauth->renew_ns = UINT64_MAX; /* only the visitor can obtain another token */
-    buf_printf(&login->oauth->message, "n,,\1auth=Bearer %s\1\1", identity->secret);
+    login->oauth = oauth_new_fixed(text_of(identity->secret));
     if (serves_registry && identity->is_pasted) { /* else only the cluster's own registry gets it */
         shell->settings = arena_printf(&shell->line, "%.*sbearer.auth.token=%s\n",
                                        TEXT_ARG(shell->settings), identity->secret);

@@ -7,6 +7,9 @@
 
 #include <chronik/base/crc32c.h>
 #include <chronik/base/varint.h>
+#include <chronik/wire/batch_slice.h>
+
+#include <errno.h>
 
 void batch_builder_init(struct batch_builder *b)
 {
@@ -283,6 +286,63 @@ void batch_filter(const struct batch *b, struct record_iter records, const bool 
     buf_put_be32(out, (uint32_t)t.count);
     codec_compress((enum codec)(t.attributes & 7), 0, buf_bytes(scratch), out);
     finish_header(out, start);
+}
+
+/* ---- slicing ----------------------------------------------------------------------------------*/
+
+/* Copies a valid encoded record with another offset delta. */
+static void put_renumbered(struct buf *to, const uint8_t *at, const uint8_t *end, int32_t delta)
+{
+    int32_t unused;
+    int64_t timestamp_delta;
+    check(varint_get_i32(&at, end, &unused));
+    const uint8_t *head = at++;
+    check(varint_get_i64(&at, end, &timestamp_delta));
+    size_t head_len = (size_t)(at - head);
+    check(varint_get_i32(&at, end, &unused));
+    record_put_varint(to, (int64_t)(head_len + varint_len(delta)) + (end - at));
+    buf_put(to, head, head_len);
+    record_put_varint(to, delta);
+    buf_put(to, at, (size_t)(end - at));
+}
+
+int batch_slice(const struct batch *b, int64_t from, int64_t to, size_t max_inflated,
+                struct buf *out)
+{
+    check(b->base_offset <= from && from < to && to - 1 <= batch_last_offset(b));
+    struct codec_scratch scratch = { 0 };
+    struct batch_builder slice = { .attributes = (int16_t)(b->attributes & ~7),
+                                   .base_offset = from,
+                                   .producer_id = b->producer_id,
+                                   .leader_epoch = b->leader_epoch,
+                                   .base_sequence = b->base_sequence,
+                                   .producer_epoch = b->producer_epoch,
+                                   .base_timestamp = b->base_timestamp,
+                                   .max_timestamp = -1 };
+    if (b->base_sequence >= 0) {
+        slice.base_sequence = (int32_t)((b->base_sequence + (from - b->base_offset)) & INT32_MAX);
+    }
+    struct record_iter it = { 0 };
+    struct record record;
+    int error = record_iter_init(&it, b, max_inflated, &scratch);
+    for (const uint8_t *at = it.at; error == 0 && record_iter_next(&it, &record); at = it.at) {
+        if (record.offset >= from && record.offset < to) {
+            put_renumbered(&slice.payload, at, it.at, (int32_t)(record.offset - from));
+            slice.max_timestamp = max_i64(slice.max_timestamp, record.timestamp);
+            slice.count++;
+        }
+    }
+    error = error == 0 && it.next < it.n ? -EBADMSG : error;
+    if (error == 0) {
+        size_t start = out->len;
+        slice.codec = slice.count > 0 ? batch_codec(b) : CODEC_NONE;
+        builder_put_header(&slice, (int32_t)(to - 1 - from), out);
+        codec_compress(slice.codec, 0, buf_bytes(&slice.payload), out);
+        finish_header(out, start);
+    }
+    batch_builder_release(&slice);
+    codec_scratch_release(&scratch);
+    return error;
 }
 
 void batch_seal_excerpt(struct buf *batch, int32_t count)

@@ -296,13 +296,26 @@ void history_delete(struct history *history, unsigned key, int64_t offset)
 {
     struct history_key *k = &history->keys[key];
     k->delete_asked = max_i64(k->delete_asked, offset);
+    k->delete_unsure = max_i64(k->delete_unsure, offset);
+    k->visible_max = max_i64(k->visible_max, offset);
+    k->asked_since_loss = max_i64(k->asked_since_loss, offset);
     judge_delete(history->judge, key, offset);
 }
 
 void history_deleted(struct history *history, unsigned key, int64_t offset)
 {
     struct history_key *k = &history->keys[key];
-    k->deleted = max_i64(k->deleted, offset);
+    if (offset > k->undo_end) { /* otherwise an undo may have followed the trim */
+        k->deleted = max_i64(k->deleted, offset);
+    }
+}
+
+void history_undo(struct history *history, unsigned key, int64_t start, int64_t end)
+{
+    struct history_key *k = &history->keys[key];
+    k->undo_start = k->undo_end > 0 ? min_i64(k->undo_start, start) : start;
+    k->undo_end = max_i64(k->undo_end, end);
+    k->deleted = min_i64(k->deleted, start);
 }
 
 int64_t history_known_end(const struct history *history, unsigned key)

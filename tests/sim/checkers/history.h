@@ -62,6 +62,11 @@ struct history_key {
     size_t n_commits, cap_commits;
     int32_t n_values;
     int64_t delete_asked, deleted;            /* records below may be gone; and are */
+    int64_t delete_unsure;                    /* the highest trim that may still take effect */
+    int64_t visible_max;                      /* like `delete_asked`, but an undo lowers it */
+    int64_t undo_start, undo_end;             /* of all undos that were requested; end 0: none */
+    int32_t loss_epoch;                       /* of the last loss */
+    int64_t asked_since_loss;                 /* the highest trim that may have followed it */
     unsigned n_names;                         /* 0: it is no table */
     struct row *rows;                         /* of each name: what was acknowledged, */
     struct row *found[HISTORY_TABLE_READERS]; /* and what a node has in the end; NULL: not read */
@@ -69,7 +74,8 @@ struct history_key {
 
 struct history {
     struct judge *judge;
-    struct history_key *keys; /* numbered as the judge numbers them */
+    const struct watch *watch; /* NULL: the life has none */
+    struct history_key *keys;  /* numbered as the judge numbers them */
     unsigned n_keys, cap_keys;
     uint64_t n_acknowledged, n_reads;
     bool tombstones_expire; /* within this life, also if no days go by */
@@ -139,6 +145,9 @@ void history_found(struct history *history, unsigned node, unsigned key, int64_t
 /* A client asks for deletion of what is below `offset`; and is told that it is done. */
 void history_delete(struct history *history, unsigned key, int64_t offset);
 void history_deleted(struct history *history, unsigned key, int64_t offset);
+
+/* An operator asks for the hidden records in [start, end), which may then return at any time. */
+void history_undo(struct history *history, unsigned key, int64_t start, int64_t end);
 
 /* The largest offset that was acknowledged by all, or read; -1: none. */
 int64_t history_known_end(const struct history *history, unsigned key);

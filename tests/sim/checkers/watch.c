@@ -115,6 +115,7 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     watch_remote_replica(watch, w, node, p);
     watch_check_retention(watch, w, node, p);
     watch_check_deletion(watch, w, node, p);
+    watch_hidden(watch, w, node, r, p);
     watch_check_new_state(watch, w, node);
     if (watch->observe != NULL) {
         watch->observe(watch->observer, p);
@@ -263,6 +264,7 @@ void watch_forget_states(struct watch *watch)
 {
     for (size_t i = 0; i < watch->n_partitions; i++) {
         struct watched *w = watch->partitions[i];
+        watch_forget_hidden(watch, w);
         w->image_epoch = w->unclean_epoch = 0;
         memset(&w->election, 0, sizeof w->election);
         for (size_t r = 0; r < NODES_MAX; r++) {
@@ -300,6 +302,7 @@ struct watch *watch_new(struct node *nodes, unsigned n_nodes, struct history *hi
     struct watch *watch = mem_zalloc(sizeof *watch);
     watch->nodes = nodes;
     watch->history = history;
+    history->watch = watch;
     watch->n_nodes = n_nodes;
     return watch;
 }

@@ -23,6 +23,11 @@ struct watch;
 
 struct watch *watch_new(struct node *nodes, unsigned n_nodes, struct history *history);
 
+/* Returns true if the key's newest range lists a segment that was written before that time, and
+ * has a batch with an offset in [from, end). A segment may span a hole of its leader's log. */
+bool watch_bucket_has(const struct watch *watch, unsigned key, int64_t from, int64_t end,
+                      uint64_t before_ns);
+
 /* After a turn of that node. */
 void watch_turn(struct watch *watch, struct node *node);
 

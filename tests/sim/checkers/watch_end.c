@@ -139,7 +139,7 @@ bool watch_is_whole(struct watch *watch, bool explain)
 static bool log_is_compacted(struct log *log)
 {
     uint64_t bytes = 0, dirty = 0;
-    int64_t decided = log_last_stable_offset(log, log->high_watermark);
+    int64_t decided = log_decided_end(log, log->high_watermark);
     for (uint32_t i = 0; i + 1 < log->n_segments; i++) {
         const struct segment *segment = log->segments[i];
         int64_t end = log->segments[i + 1]->base;

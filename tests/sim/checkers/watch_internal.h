@@ -5,6 +5,7 @@
 #include "schema_model.h"
 #include "watch.h"
 
+#include <chronik/meta/hidden.h>
 #include <chronik/meta/image.h>
 
 struct seen_batch {
@@ -39,6 +40,7 @@ struct denial {
 struct replica_seen {
     struct batch_list mirror;
     int64_t end, durable_end; /* as last seen */
+    int64_t local_start;      /* likewise; the mirror keeps batches below it */
     int64_t skips_to;         /* the end of the remote range while it skips there; else 0 */
     int64_t cut_short; /* offsets below `end` that a truncation within a batch has yet to remove */
     int64_t gap_start, gap_end; /* offsets without a batch, below its last truncation */
@@ -105,6 +107,9 @@ struct watched {
     int32_t leaves;   /* a replica that a move is to take away; -1: there is none */
     int32_t *leaders; /* node that leads each epoch; -1: none was seen */
     size_t n_leaders, cap_leaders, cap_ends, cap_starts;
+
+    struct image_hidden hidden; /* the newest on any node */
+    int64_t visible_start;      /* of the newest leader, as last seen */
 
     char *prefix;              /* of its objects; NULL: it was never tiered */
     struct image_remote range; /* the newest on any node, */
@@ -202,6 +207,11 @@ struct replica_seen *watch_replica_of(struct watch *watch, struct watched *w, in
 void watch_follow_role(struct watch *watch, struct watched *w, const struct node *node,
                        struct replica_seen *r, const struct partition *p);
 
+/* watch_hidden.c */
+void watch_hidden(struct watch *watch, struct watched *w, const struct node *node,
+                  const struct replica_seen *r, const struct partition *p);
+void watch_forget_hidden(struct watch *watch, struct watched *w);
+
 /* watch_image.c */
 void watch_check_new_state(struct watch *watch, struct watched *w, const struct node *node);
 int64_t watch_kept_end(const struct watch *watch, const struct watched *w, unsigned node);
@@ -237,6 +247,8 @@ void watch_remote_turn(struct watch *watch, const struct node *node); /* likewis
 /* Returns true for a replica that may have been away while tiering was off (rule T6). */
 bool watch_may_begin_at(const struct watch *watch, const struct watched *w, const struct node *node,
                         int64_t start);
+/* Returns true if a segment of the newest range covers the offset. */
+bool watch_range_lists(const struct watched *w, int64_t offset);
 void watch_remote_replica(const struct watch *watch, struct watched *w, const struct node *node,
                           const struct partition *p);
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,

@@ -6,6 +6,7 @@
  * is committed. */
 #include "watch_internal.h"
 
+#include <chronik/storage/log_hidden.h>
 #include <inttypes.h>
 #include <limits.h>
 
@@ -299,7 +300,7 @@ void watch_check_retention(const struct watch *watch, struct watched *w, const s
                            const struct partition *p)
 {
     const struct log *log = p->log;
-    int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
+    int64_t start = log_visible_start(log), now_ms = sound_wall_ms() + 1000;
     if (!watch->only_retention || start <= w->deleted) {
         return;
     }
@@ -337,9 +338,9 @@ void watch_check_deletion(const struct watch *watch, const struct watched *w,
 {
     const struct history_key *key = watch_key(watch, w);
     if (!watch->only_retention && w->prefix != NULL && key != NULL &&
-        log_start_offset(p->log) > key->delete_asked && !may_begin_late(watch, w, node, p)) {
+        log_visible_start(p->log) > key->delete_asked && !may_begin_late(watch, w, node, p)) {
         world_fail("T3: %s on n%" PRId32 " begins at %" PRId64 ", deleted is %" PRId64, w->name,
-                   node->id, log_start_offset(p->log), key->delete_asked);
+                   node->id, log_visible_start(p->log), key->delete_asked);
     }
 }
 
@@ -372,6 +373,7 @@ void watch_follow_log(struct watch *watch, const struct node *node, struct watch
         r->mirror.n = 0; /* what is left of it was never compared with what was deleted elsewhere */
     }
     r->end = log_end(log);
+    r->local_start = log_local_start(log);
     r->durable_end = min_i64(log_durable_end(log), r->end - r->cut_short);
     r->highest_end = max_i64(r->highest_end, r->durable_end);
     r->highest_watermark = max_i64(r->highest_watermark, p->high_watermark);

@@ -193,7 +193,12 @@ void watch_add_loss(struct watch *watch, struct watched *w, struct loss loss)
         w->deleted_in[e] = min_i64(w->deleted_in[e], loss.start);
     }
     if (watch_key(watch, w) != NULL) {
-        record_loss(watch_key(watch, w), &loss);
+        struct history_key *key = watch_key(watch, w);
+        loss.deleted = max_i64(loss.deleted, key->deleted);
+        key->visible_max = key->delete_asked; /* an earlier history may have returned */
+        key->loss_epoch = loss.epoch;
+        key->asked_since_loss = key->delete_unsure;
+        record_loss(key, &loss);
         judge_truncate(watch->history->judge, w->key, loss.first);
         excuse_contents(watch, w, loss.first, loss.end, EXEMPT_CLIENTS_LOSE);
     }
@@ -287,7 +292,8 @@ void watch_deposed_leader(struct watch *watch, struct watched *w, struct replica
 
 struct search {
     const struct batch_list *wanted;
-    bool *found; /* of each */
+    bool *found;  /* of each */
+    int64_t from; /* stored batches below this offset do not count */
 };
 
 static void search_mark(const struct search *search, int64_t base, int32_t epoch)
@@ -300,7 +306,10 @@ static void search_mark(const struct search *search, int64_t base, int32_t epoch
 
 static void search_stored(void *arg, const struct stored_batch *found)
 {
-    search_mark(arg, found->batch.base_offset, found->batch.leader_epoch);
+    const struct search *search = arg;
+    if (batch_last_offset(&found->batch) >= search->from) {
+        search_mark(search, found->batch.base_offset, found->batch.leader_epoch);
+    }
 }
 
 static void search_journalled(void *arg, const struct stored_batch *found)
@@ -324,10 +333,22 @@ static bool is_offline(const struct node *node, unsigned mount)
     return node->broker != NULL;
 }
 
+/* Returns true if the replica was removed, and its log has left the running node. */
+static bool has_discarded(const struct watched *w, const struct node *node)
+{
+    bool has_left = node->broker != NULL && !w->has_replica[node->id - 1];
+    for (size_t i = 0; has_left && i < node->broker->stores.n; i++) {
+        has_left = store_find(node->broker->stores.items[i], &w->topic, w->index) == NULL;
+    }
+    return has_left;
+}
+
 static void search_node(struct search *search, const struct watched *w, const struct node *node)
 {
-    const struct batch_list *mirror = &w->replicas[node->id - 1].mirror;
-    for (size_t i = 0; i < mirror->n; i++) {
+    const struct replica_seen *r = &w->replicas[node->id - 1];
+    const struct batch_list *mirror = &r->mirror;
+    size_t first = has_discarded(w, node) ? mirror->n : batch_list_find(mirror, r->local_start);
+    for (size_t i = first; i < mirror->n; i++) {
         search_mark(search, mirror->items[i].base, mirror->items[i].epoch);
     }
     for (unsigned mount = 0; mount < DRIVE_MOUNTS; mount++) {
@@ -335,6 +356,7 @@ static void search_node(struct search *search, const struct watched *w, const st
         for (size_t i = 0; data != NULL && i < data->names.n; i++) {
             const struct name *dir = &data->names.items[i];
             if (is_dir_of(w, dir->text)) {
+                search->from = strcmp(dir->text, w->name) == 0 ? r->local_start : 0;
                 each_stored_batch(dir, search_stored, search);
             } else if (strcmp(dir->text, "journal") == 0 && is_offline(node, mount)) {
                 each_journalled_batch(dir, search_journalled, search);
@@ -348,14 +370,14 @@ static void search_node(struct search *search, const struct watched *w, const st
 static void check_kept(const struct watch *watch, const struct watched *w,
                        const struct batch_list *wanted)
 {
-    struct search search = { wanted, mem_zalloc_array(wanted->n, sizeof(bool)) };
-    int64_t from = max_i64(watch_key(watch, w)->delete_asked, w->range.end);
+    struct search search = { wanted, mem_zalloc_array(wanted->n, sizeof(bool)), 0 };
+    int64_t from = watch_key(watch, w)->delete_asked;
     for (unsigned i = 0; i < watch->n_nodes; i++) {
         search_node(&search, w, &watch->nodes[i]);
     }
     for (size_t i = 0; i < wanted->n && !world->failed; i++) {
         const struct seen_batch *b = &wanted->items[i];
-        if (b->base >= from && !search.found[i]) {
+        if (b->base >= from && !search.found[i] && !watch_range_lists(w, b->base)) {
             world_fail("kept: no disk has offset %" PRId64 " of %s, committed in epoch %" PRId32,
                        b->base, w->name, b->epoch);
         }

@@ -52,6 +52,13 @@ static bool is_below_elected_start(const struct watch *watch, const struct watch
                          w->name, 0, end);
 }
 
+/* Returns the position of a remote segment's first batch. */
+static size_t segment_batches_at(const struct stored *object)
+{
+    const uint8_t *data = object->data.data;
+    return 24 + 24 * ((size_t)load_be32(data + 8) + load_be32(data + 12));
+}
+
 static void check_written(void *arg, const struct stored *object)
 {
     const struct watched *w = watched_of_key(arg, object->key);
@@ -65,7 +72,7 @@ static void check_written(void *arg, const struct stored *object)
         world_fail("T2: %s has %s, committed is %" PRId64, w->name, object->key, w->committed_end);
     }
     const uint8_t *data = object->data.data;
-    size_t at = 24 + 24 * ((size_t)load_be32(data + 8) + load_be32(data + 12)), k = 0;
+    size_t at = segment_batches_at(object), k = 0;
     for (; at < object->data.len; at += b.raw.len) {
         check(batch_parse(bytes_of(data + at, object->data.len - at), &b) == KAFKA_NONE);
         while (k < w->committed.n && w->committed.items[k].last < b.base_offset) {
@@ -174,6 +181,50 @@ static void take_range(const struct watch *watch, struct watched *w,
                    next, range->end);
     }
     manifest_free(manifest);
+}
+
+bool watch_range_lists(const struct watched *w, int64_t offset)
+{
+    for (size_t i = 0; i < w->n_named; i++) {
+        struct remote_name name;
+        if (remote_name_parse(text_of(w->named[i]->key + strlen(w->prefix)), &name) &&
+            !name.is_manifest && !name.is_leaf && name.base <= offset && offset < name.end) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool segment_has_batch(const struct stored *object, int64_t from, int64_t end)
+{
+    const struct buf *data = &object->data;
+    struct batch b;
+    for (size_t at = segment_batches_at(object);
+         at < data->len && batch_parse(bytes_of(data->data + at, data->len - at), &b) == KAFKA_NONE;
+         at += b.raw.len) {
+        if (b.base_offset < end && batch_last_offset(&b) >= from) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool watch_bucket_has(const struct watch *watch, unsigned key, int64_t from, int64_t end,
+                      uint64_t before_ns)
+{
+    for (size_t i = 0; watch != NULL && i < watch->n_partitions; i++) {
+        const struct watched *w = watch->partitions[i];
+        for (size_t k = 0; w->key == key && k < w->n_named; k++) {
+            const struct stored *object = w->named[k];
+            struct remote_name name;
+            if (object->written_ns < before_ns &&
+                remote_name_parse(text_of(object->key + strlen(w->prefix)), &name) &&
+                !name.is_manifest && !name.is_leaf && segment_has_batch(object, from, end)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 void watch_remote_turn(struct watch *watch, const struct node *node)

@@ -3,7 +3,8 @@
  * A node that is off, or whose disk hangs or is dead, must be replaced as leader and in the in-sync
  * sets, so that each partition takes writes again. While a node is sick (sickness.h), no partition
  * may go without a write for SICK_PAUSE_NS. A node whose disk another program has filled must
- * start, and serve. */
+ * start, and serve. Two faults together may stop all writes, so only the checks of safety apply
+ * until both are cured. */
 #include "nemesis.h"
 
 #include "sickness.h"
@@ -66,6 +67,31 @@ static void endure_sickness(struct life *life, struct node *node)
     sickness_cure(life, node, life->plan.lasting);
 }
 
+static void endure_for(struct life *life, uint64_t ms)
+{
+    for (uint64_t end_ns = world->now_ns + ms * NS_PER_MS;
+         !world->failed && world->now_ns < end_ns;) {
+        sickness_run_all(life);
+    }
+}
+
+/* The faults begin in either order, and end in either order. */
+static void strike_two_faults(struct life *life, struct node *node)
+{
+    unsigned n = life->plan.n_nodes, index = (unsigned)(node - life->nodes);
+    struct node *nodes[] = { node, &life->nodes[(index + between(1, n - 1)) % n] };
+    const enum lasting kinds[] = { life->plan.lasting, life->plan.second_lasting };
+    unsigned first = chance(25);
+    sickness_begin(life, nodes[first], kinds[first]);
+    endure_for(life, between(0, 10000));
+    sickness_begin(life, nodes[!first], kinds[!first]);
+    endure_for(life, between(2000, 10000));
+    first = chance(50);
+    sickness_cure(life, nodes[first], kinds[first]);
+    endure_for(life, between(0, 2000));
+    sickness_cure(life, nodes[!first], kinds[!first]);
+}
+
 static void fail_over(struct life *life, struct node *node)
 {
     struct machine *machine = &node->machine;
@@ -104,6 +130,8 @@ void nemesis_last(struct life *life)
     life->n_faults++;
     if (life->plan.lasting == LASTING_FULL) {
         restart_on_full_disk(life, life->victim);
+    } else if (life->plan.second_lasting != LASTING_NONE) {
+        strike_two_faults(life, life->victim);
     } else if (life->plan.lasting >= LASTING_CUT_OFF) {
         endure_sickness(life, life->victim);
     } else {

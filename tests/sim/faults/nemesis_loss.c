@@ -7,7 +7,7 @@
 
 enum { LOOK_MS = 50 };
 
-struct only_copy {
+struct only_copy_fault {
     struct event event;
     struct life *life;
     unsigned key; /* of the history */
@@ -15,7 +15,7 @@ struct only_copy {
     unsigned looks;
 };
 
-static struct node *node_of(const struct only_copy *loss, int32_t id)
+static struct node *node_of(const struct only_copy_fault *loss, int32_t id)
 {
     return &loss->life->nodes[id - 1];
 }
@@ -24,7 +24,7 @@ static struct node *node_of(const struct only_copy *loss, int32_t id)
  * first. */
 static void wait_for_refusal(struct event *event)
 {
-    struct only_copy *loss = container_of(event, struct only_copy, event);
+    struct only_copy_fault *loss = container_of(event, struct only_copy_fault, event);
     struct node *owner = node_of(loss, loss->owner);
     if ((owner->ended && owner->exit_code == EXIT_STORAGE) ||
         (node_serves(owner) && owner->broker->stores.n_missing > 0)) {
@@ -45,7 +45,7 @@ static void wait_for_refusal(struct event *event)
 
 static void lose_only_copy(struct event *event)
 {
-    struct only_copy *loss = container_of(event, struct only_copy, event);
+    struct only_copy_fault *loss = container_of(event, struct only_copy_fault, event);
     struct life *life = loss->life;
     struct node *owner = node_of(loss, loss->owner), *other = node_of(loss, loss->other);
     const struct history_key *key = &life->history.keys[loss->key];
@@ -73,7 +73,7 @@ static void lose_only_copy(struct event *event)
 
 static void choose_partition(struct event *event)
 {
-    struct only_copy *loss = container_of(event, struct only_copy, event);
+    struct only_copy_fault *loss = container_of(event, struct only_copy_fault, event);
     struct life *life = loss->life;
     loss->key = (unsigned)prng_below(&world->prng, life->history.n_keys);
     const struct history_key *key = &life->history.keys[loss->key];
@@ -94,7 +94,7 @@ static void choose_partition(struct event *event)
 
 void nemesis_lose_only_copy(struct life *life, uint64_t in_ns)
 {
-    struct only_copy *loss = mem_zalloc(sizeof *loss);
+    struct only_copy_fault *loss = mem_zalloc(sizeof *loss);
     loss->life = life;
     event_init(&loss->event, choose_partition);
     event_in(&loss->event, in_ns);

@@ -183,6 +183,18 @@ static unsigned cap(const struct loop *loop, enum lane lane)
     return CAPS[loop->backend][lane];
 }
 
+/* Returns how long a write waits for a drive of limited throughput. Other writes go to the page
+ * cache, and do not count. */
+static uint64_t queue_write(struct drive *drive, const struct disk_op *op)
+{
+    if (drive->faults.bytes_per_s == 0 || !op->durably) {
+        return 0;
+    }
+    drive->busy_until_ns = max_u64(drive->busy_until_ns, world->now_ns) +
+                           length_of(op) * NS_PER_S / drive->faults.bytes_per_s;
+    return drive->busy_until_ns - world->now_ns;
+}
+
 static void start_some(struct machine *machine)
 {
     list_each (it, &machine->ops) {
@@ -198,7 +210,7 @@ static void start_some(struct machine *machine)
             op->seq = machine->drive.seq;
             machine->running[op->mount][op->lane]++;
             machine->waiting_ops--;
-            event_in(&op->effect, verdict.ns);
+            event_in(&op->effect, verdict.ns + queue_write(&machine->drive, op));
         }
     }
 }

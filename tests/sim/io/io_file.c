@@ -365,6 +365,7 @@ int file_link(const char *from, const char *to)
     struct machine *machine = world->running;
     int err = wait_for_drive(machine, drive_mount_of(from), DRIVE_NAMES, 0);
     struct memory *was = memory_enter(NULL);
+    err = err == 0 && machine->drive.lacks_links ? -EPERM : err;
     err = err ? err : drive_link(&machine->drive, from, to);
     memory_enter(was);
     return err;

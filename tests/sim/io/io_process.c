@@ -10,7 +10,7 @@ uint64_t process_raise_file_limit(void)
 
 bool process_lacks_descriptors(void)
 {
-    return false;
+    return world->running != NULL && world->running->out_of_files;
 }
 
 const char *process_variable(const char *name)

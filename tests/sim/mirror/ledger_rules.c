@@ -7,6 +7,7 @@
 
 #include <chronik/base/states.h>
 #include <chronik/meta/features.h>
+#include <chronik/storage/log_hidden.h>
 #include <chronik/wire/batch_compare.h>
 
 #include "../world/stored.h"
@@ -346,7 +347,7 @@ void ledger_observe(void *site, const struct partition *p)
     struct ledger *ledger = ((struct site *)site)->ledgers[p->index];
     const struct image_mirrored *m = state->mirror;
     int stage = m != NULL ? m->stage : MIRROR_STAGE_STOPPED;
-    int64_t start = log_start_offset(p->log);
+    int64_t start = log_visible_start(p->log);
     if (stage == MIRROR_STAGE_STOPPED && ledger->site->pair->plan.kind == PAIR_EXPIRING) {
         ledger->deleted = max_i64(ledger->deleted, start);
     } else if (start > ledger_deleted(ledger)) {

@@ -72,10 +72,10 @@ static bool scenario_passes(uint64_t first_seed, uint64_t n_seeds)
 
 int main(int argc, char **argv)
 {
-    static const struct scenario *const LISTS[] = { START_SCENARIOS,    REPLICA_SCENARIOS,
-                                                    MIRROR_SCENARIOS,   TIERING_SCENARIOS,
-                                                    REGISTRY_SCENARIOS, SICK_SCENARIOS,
-                                                    DEPOSIT_SCENARIOS };
+    static const struct scenario *const LISTS[] = {
+        START_SCENARIOS, REPLICA_SCENARIOS, MIRROR_SCENARIOS, TIERING_SCENARIOS, REGISTRY_SCENARIOS,
+        SICK_SCENARIOS,  DEPOSIT_SCENARIOS, GAP_SCENARIOS,    REROUTE_SCENARIOS, HIDDEN_SCENARIOS
+    };
     const char *pattern = getenv("CHRONIK_TEST_CASE");
     uint64_t first_seed = argc > 1 ? strtoull(argv[1], NULL, 0) : 1;
     uint64_t n_seeds = argc > 2 ? strtoull(argv[2], NULL, 0) : argc > 1 ? 1 : SEEDS_DEFAULT;

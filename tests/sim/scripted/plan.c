@@ -42,6 +42,9 @@ void scenario_plan(const struct scenario *scenario, struct life_plan *plan)
         (int16_t)(scenario->replication > 0 ? scenario->replication : (int)plan->n_nodes);
     snprintf(plan->topic_configs, sizeof plan->topic_configs, "%s",
              scenario->topic_configs != NULL ? scenario->topic_configs : "");
+    if (scenario->adjust != NULL) {
+        scenario->adjust(plan);
+    }
 }
 
 void scenario_apply(struct life *life)
@@ -54,5 +57,10 @@ void scenario_apply(struct life *life)
         node->checkpoint_ns = 200 * NS_PER_MS;
         node_set_drives(node, (unsigned)max_u64(life->scenario->n_drives, 1));
         node->tail_bytes *= node->n_drives;
+        for (size_t k = 0; k < countof(life->scenario->settings); k++) {
+            if (life->scenario->settings[k] != NULL) {
+                node_set(node, "%s", life->scenario->settings[k]);
+            }
+        }
     }
 }

@@ -9,7 +9,8 @@
 
 /* Each list ends with an entry without a name. */
 extern const struct scenario START_SCENARIOS[], REPLICA_SCENARIOS[], MIRROR_SCENARIOS[],
-    TIERING_SCENARIOS[], REGISTRY_SCENARIOS[], SICK_SCENARIOS[], DEPOSIT_SCENARIOS[];
+    TIERING_SCENARIOS[], GAP_SCENARIOS[], REGISTRY_SCENARIOS[], SICK_SCENARIOS[],
+    DEPOSIT_SCENARIOS[], REROUTE_SCENARIOS[], HIDDEN_SCENARIOS[];
 
 #define EXPECT_AS(condition, text)                                                                 \
     ((condition) && !world->failed ? (void)0 : step_fail(__FILE__, __LINE__, text))

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "../checkers/watch.h"
 #include "../world/world.h"
 
 enum { FETCH_VERSION = 12, FETCH_BY_ID = 13, LIST_VERSION = 5, WAIT_MS = 100 };
@@ -22,6 +23,7 @@ struct reader {
     struct consumer *consumer;
     unsigned node;
     bool asking;
+    uint64_t asked_ns;
     struct fetch_request_partition *asked; /* for each key, in the fetch under way */
     struct timer again;
 };
@@ -32,6 +34,7 @@ struct consumer {
     struct map_of_leaders leaders;
     struct position *positions; /* of each key */
     struct reader readers[CLIENT_NODES_MAX];
+    uint64_t asked_ns; /* of the fetch whose response is being taken */
     struct codec_scratch scratch;
     enum history_reader name;
     int32_t only; /* it reads tables, from this node alone (from 0 on), leader or not; -1: all */
@@ -47,7 +50,12 @@ static void take_record(struct consumer *c, unsigned k, const struct record *rec
         return; /* a batch begins where it begins */
     }
     if (record->offset > at->next && key->n_names == 0 &&
-        !history_is_given_up(key, at->next, record->offset)) {
+        !history_is_given_up(key, at->next, record->offset) &&
+        !excused_range(
+            EXEMPT_ELECTED_WHILE_OFF,
+            record->offset <= key->elected_start &&
+                !watch_bucket_has(c->history->watch, k, at->next, record->offset, c->asked_ns),
+            key->topic, at->next, record->offset)) {
         world_fail("hole: %s-%" PRId32 " offset %" PRId64 " follows %" PRId64, key->topic,
                    key->partition, record->offset, at->next - 1);
         return;
@@ -247,6 +255,7 @@ static void answered(void *arg, const void *response)
     struct consumer *c = reader->consumer;
     const struct fetch_response *in = response;
     reader->asking = false;
+    c->asked_ns = reader->asked_ns;
     if (c->only >= 0 && c->leaders.abandoned) {
         return;
     }
@@ -312,6 +321,7 @@ static void ask(struct timer *timer)
     request.rack_id = text_of("");
     if (request.n_topics > 0) {
         reader->asking = true;
+        reader->asked_ns = world->now_ns;
         client_ask(&c->client, reader->node, &wire_fetch,
                    uuid_is_zero(&c->history->keys[0].id) ? FETCH_VERSION : FETCH_BY_ID, &request,
                    1500 * NS_PER_MS, answered, reader);

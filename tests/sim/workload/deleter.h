@@ -4,11 +4,14 @@
 
 #include "workload.h"
 
+#include "../world/node.h"
+
 struct deleter;
 
 /* Asks about every `pause_ns` for some of the history's keys; the history hears what must be gone,
  * and what may be. */
-struct deleter *deleter_new(struct client *client, struct history *history, uint64_t pause_ns);
+struct deleter *deleter_new(struct client *client, struct history *history, struct node *nodes,
+                            uint64_t pause_ns);
 
 /* Asks no more; what is under way may still be done. */
 void deleter_stop(struct deleter *deleter);

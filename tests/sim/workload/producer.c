@@ -58,6 +58,7 @@ struct producer {
     struct timer next;
     int64_t id; /* for the next session; -1: not known yet */
     int16_t epoch;
+    uint64_t waits_since_ns; /* its first attempt after the last acknowledgement; 0: none yet */
     bool asking_id, finishing, resting;
 };
 
@@ -141,6 +142,7 @@ static void acknowledged(struct batch_sent *b, int64_t base_offset)
         acknowledge_earlier(b);
     }
     check_pipeline_order(b, base_offset);
+    p->waits_since_ns = 0;
     b->lane->known = true;
     if (list_first(&b->lane->batches) == &b->link) {
         b->lane->written = base_offset;
@@ -399,13 +401,20 @@ static bool may_begin(const struct producer *p, const struct lane *lane)
     return lane->n_begun - oldest < p->habits.window && p->leaders.leaders[lane->key] >= 0;
 }
 
+static unsigned producer_count_keys(const struct producer *p)
+{
+    return p->habits.n_keys > 0 ? p->habits.n_keys : p->history->n_keys;
+}
+
 static void next(struct timer *timer)
 {
     struct producer *p = container_of(timer, struct producer, next);
-    struct lane *lane = &p->lanes[prng_below(&world->prng, p->history->n_keys)];
+    struct lane *lane =
+        &p->lanes[p->habits.first_key + prng_below(&world->prng, producer_count_keys(p))];
     if (p->finishing) {
         return;
     }
+    p->waits_since_ns = p->waits_since_ns != 0 ? p->waits_since_ns : world->now_ns;
     if (!p->resting && may_begin(p, lane)) {
         if (has_session(p, lane)) {
             do {
@@ -482,12 +491,17 @@ void producer_abandon(struct producer *p)
 
 bool producer_wrote_since(const struct producer *p, uint64_t ns)
 {
-    for (unsigned k = 0; k < p->history->n_keys; k++) {
-        if (p->lanes[k].written_ns <= ns) {
+    for (unsigned k = 0; k < producer_count_keys(p); k++) {
+        if (p->lanes[p->habits.first_key + k].written_ns <= ns) {
             return false;
         }
     }
     return true;
+}
+
+uint64_t producer_waited_ns(const struct producer *p)
+{
+    return p->waits_since_ns != 0 ? world->now_ns - p->waits_since_ns : 0;
 }
 
 bool producer_is_done(const struct producer *p)

@@ -45,6 +45,7 @@ struct producer_habits {
     uint64_t timeout_ns;
     enum codec codec;
     unsigned session; /* of an idempotent one: it ends once in so many batches; 0: never */
+    unsigned first_key, n_keys; /* the keys that it writes to; no keys stand for all keys */
 };
 
 struct producer;
@@ -60,8 +61,11 @@ void producer_go_on(struct producer *producer);
 void producer_finish(struct producer *producer);
 bool producer_is_done(const struct producer *producer);
 
-/* Returns true if each key has had a batch acknowledged that was begun after that time. */
+/* Returns true if each of its keys has had a batch acknowledged that was begun after that time. */
 bool producer_wrote_since(const struct producer *producer, uint64_t ns);
+
+/* Returns how long the producer has been sending without getting any acknowledgement. */
+uint64_t producer_waited_ns(const struct producer *producer);
 
 /* Its topic goes: it asks for nothing more. Nothing is freed before the life ends. */
 void producer_abandon(struct producer *producer);

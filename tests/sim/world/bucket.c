@@ -20,7 +20,7 @@ struct transfer {
     struct http_client *client; /* NULL: the response is not wanted any more */
     struct http_call *call;
     char *method, *target, *headers;
-    bool is_rivals;
+    bool is_rivals, may_write;
     struct buf body;
     struct http_response response;
     struct event arrives, returns;
@@ -38,6 +38,8 @@ static struct store_service {
     struct event outage;
     uint64_t away_until_ns;
     bool is_overloaded; /* then it answers, with 503 */
+    uint64_t read_only; /* a bit for each machine whose writes are refused */
+    uint64_t held;      /* likewise, whose responses wait */
 } * service;
 
 /* ---- objects ----------------------------------------------------------------------------------*/
@@ -233,6 +235,8 @@ static void perform(struct transfer *t)
         return;
     } else if (strchr(t->target, '?') != NULL) {
         list_objects(t);
+    } else if (strcmp(t->method, "PUT") == 0 && !t->may_write) {
+        refuse(t, 403, "AccessDenied");
     } else if (strcmp(t->method, "PUT") == 0) {
         put_object(t, key);
     } else if (strcmp(t->method, "GET") == 0) {
@@ -280,7 +284,11 @@ static void transfer_arrives(struct event *event)
 static void transfer_returns(struct event *event)
 {
     struct transfer *t = container_of(event, struct transfer, returns);
-    loop_ready(t->client->loop, &t->delivered);
+    if (service->held >> t->client->loop->machine->index & 1) {
+        event_in(&t->returns, NS_PER_MS);
+    } else {
+        loop_ready(t->client->loop, &t->delivered);
+    }
 }
 
 static void transfer_delivered(struct ready *ready)
@@ -311,6 +319,7 @@ void http_client_send(struct http_client *client, struct http_call *call)
     *t = (struct transfer){ .client = client,
                             .call = call,
                             .is_rivals = client->loop->machine->is_rival,
+                            .may_write = !(service->read_only >> client->loop->machine->index & 1),
                             .method = mem_strdup(call->method),
                             .target = mem_strdup(call->url),
                             .headers = mem_strdup(call->headers),
@@ -400,6 +409,11 @@ void store_service_open(const struct bucket_faults *faults, const struct bucket_
     }
 }
 
+void store_service_go_away(uint64_t ns)
+{
+    service->away_until_ns = world->now_ns + ns;
+}
+
 void store_service_heal(void)
 {
     struct bucket_faults *faults = &service->faults;
@@ -407,6 +421,18 @@ void store_service_heal(void)
     faults->flipped_bit = faults->list_lag_ns = 0;
     service->away_until_ns = 0;
     event_cancel(&service->outage);
+}
+
+void store_service_refuse_writes(const struct machine *machine, bool refuses)
+{
+    uint64_t bit = UINT64_C(1) << machine->index;
+    service->read_only = refuses ? service->read_only | bit : service->read_only & ~bit;
+}
+
+void store_service_hold_responses(const struct machine *machine, bool holds)
+{
+    uint64_t bit = UINT64_C(1) << machine->index;
+    service->held = holds ? service->held | bit : service->held & ~bit;
 }
 
 void store_service_close(void)

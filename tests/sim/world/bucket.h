@@ -50,6 +50,15 @@ void store_service_open(const struct bucket_faults *faults, const struct bucket_
 void store_service_heal(void);
 void store_service_close(void);
 
+/* The store does not answer for that time. */
+void store_service_go_away(uint64_t ns);
+
+/* While `refuses` is set, the machine's PUT requests get 403. */
+void store_service_refuse_writes(const struct machine *machine, bool refuses);
+
+/* While `holds` is set, the machine's requests are performed, but their responses wait. */
+void store_service_hold_responses(const struct machine *machine, bool holds);
+
 /* The process has gone; its requests may still arrive. */
 void store_service_forget(struct machine *machine);
 

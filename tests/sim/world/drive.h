@@ -46,6 +46,7 @@ struct inode {
 /* What the drive does wrong. A probability of one in n; 0: never. */
 struct drive_faults {
     uint64_t write_ns, sync_ns, read_ns; /* typical times */
+    uint64_t bytes_per_s;                /* of all durable writes together; 0: no limit */
     uint64_t write_error, sync_error, read_error;
     uint64_t slow, hang;       /* requests that take a hundred times as long, and seconds */
     uint64_t write_back_error; /* a segment that is closed loses what was not synced */
@@ -87,12 +88,14 @@ struct drive {
     uint64_t used, capacity; /* bytes */
     uint64_t taken;          /* of the capacity, by something else */
     const char *linked_dir;  /* lies on another file system than its parent; or NULL */
+    bool lacks_links;        /* the file system has no hard links */
     struct drive_faults faults;
     struct drive_mount mounts[DRIVE_MOUNTS];
-    uint64_t written;  /* bytes, ever */
-    uint64_t n_faults; /* that have happened */
-    bool harmed;       /* a request has failed, or what is stored has changed by itself */
-    bool replaced;     /* a directory was lost, and the node has not served with all since */
+    uint64_t busy_until_ns; /* the durable writes under way occupy a limited drive until then */
+    uint64_t written;       /* bytes, ever */
+    uint64_t n_faults;      /* that have happened */
+    bool harmed;            /* a request has failed, or what is stored has changed by itself */
+    bool replaced;          /* a directory was lost, and the node has not served with all since */
     unsigned
         failed_mounts; /* a bit for each on which a request of the running process has failed */
     bool was_full;     /* a write of that process has found no space */

@@ -1,6 +1,8 @@
 /* Ways between machines, and what travels on connections. */
 #include "network_internal.h"
 
+enum { MTU = 1500 };
+
 struct network *network;
 
 void network_open(struct network *to, uint64_t latency_ns)
@@ -54,6 +56,7 @@ static const struct path_fault *impairment_of(const struct path *path)
 uint64_t travel_ns(const struct path *path)
 {
     uint64_t ns = duration_around(path->latency_ns) + impairment_of(path)->delay_ns;
+    ns += world->now_ns < path->busy_until_ns ? impairment_of(path)->queue_ns : 0;
     return max_u64(world->now_ns + ns, path->clogged_until_ns) - world->now_ns;
 }
 
@@ -118,7 +121,6 @@ void side_send(struct side *side, enum segment_kind kind, const struct slice *sl
 
 size_t side_segment_max(struct side *side)
 {
-    enum { MTU = 1500 };
     return impairment_of(path_between(side, other_side(side)))->bytes_per_s > 0 ? MTU : SIZE_MAX;
 }
 
@@ -229,7 +231,10 @@ static void arrive(struct event *event)
     struct segment *segment = container_of(list_first(&from->sent), struct segment, link);
     struct path *path = path_between(from, to);
     const struct path_fault *impairment = impairment_of(path);
-    if (world->now_ns < path->busy_until_ns) {
+    /* Behind a queue, short segments have had their wait. Turns by the segment would limit a
+     * connection to a few dozen short messages a second, which TCP would combine. */
+    bool has_waited = impairment->queue_ns > 0 && segment->len < MTU / 2;
+    if (world->now_ns < path->busy_until_ns && !has_waited) {
         event_at(event, path->busy_until_ns);
         return;
     }
@@ -249,9 +254,9 @@ static void arrive(struct event *event)
         return;
     }
     if (impairment->bytes_per_s > 0) {
-        path->busy_until_ns =
-            min_u64(world->now_ns + segment->len * NS_PER_S / impairment->bytes_per_s,
-                    impairment->until_ns);
+        uint64_t free_ns = max_u64(path->busy_until_ns, world->now_ns);
+        path->busy_until_ns = min_u64(free_ns + segment->len * NS_PER_S / impairment->bytes_per_s,
+                                      impairment->until_ns);
     }
     from->retry_ms = 0;
     list_remove(&segment->link);

@@ -20,6 +20,7 @@ enum firewall { FIREWALL_NONE, FIREWALL_DROPS, FIREWALL_REJECTS };
 struct path_fault {
     uint64_t until_ns;
     uint64_t bytes_per_s; /* of all connections together; 0: no limit */
+    uint64_t queue_ns;    /* a further delay while the limit is reached, as in a router's queue */
     uint64_t delay_ns;
     unsigned loss; /* percent of the segments, which are then retransmitted */
     enum firewall firewall;

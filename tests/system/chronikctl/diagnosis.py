@@ -178,6 +178,11 @@ def clients_show_latency_errors_and_throttling(operator: Operator, cluster: Clus
         wire.try_fetch(connection, "missing", 0, 0)
         same([row()[field] for field in ("latency_ms", "errors", "last_error", "throttled_ms")],
              [None, 1, "UNKNOWN_TOPIC_OR_PARTITION", 0])
+        wire.produce(connection, "orders", 0, wire.batch(bytes(2 << 20)))
+        same([row()[field] for field in ("last_error", "error_topic")],
+             ["MESSAGE_TOO_LARGE", "orders"])
+        wire.try_fetch(connection, "missing", 0, 0)
+        same(row()["error_topic"], None)
         wait_until(lambda: produce()["latency_ms"] is not None, 60, "Produce has a latency")
         operator.run("quota", "alter", "--client", "test", "produce=100")
         wait_until(lambda: produce()["throttled_ms"] > 0, 60, "the client is throttled")

@@ -31,20 +31,26 @@ static inline void set(rd_kafka_conf_t *conf, const char *name, const char *valu
     }
 }
 
-/* Of the brokers in $BOOTSTRAP; takes the settings over. */
-static inline rd_kafka_t *new_client(rd_kafka_type_t type, rd_kafka_conf_t *conf)
+/* Takes the settings over. */
+static inline rd_kafka_t *new_client_of(rd_kafka_type_t type, rd_kafka_conf_t *conf)
 {
     char why[256];
-    const char *bootstrap = getenv("BOOTSTRAP");
-    if (bootstrap == NULL) {
-        fail("BOOTSTRAP is not set");
-    }
-    set(conf, "bootstrap.servers", bootstrap);
     rd_kafka_t *rk = rd_kafka_new(type, conf, why, sizeof why);
     if (rk == NULL) {
         fail("no client: %s", why);
     }
     return rk;
+}
+
+/* Like new_client_of(), for the brokers in $BOOTSTRAP. */
+static inline rd_kafka_t *new_client(rd_kafka_type_t type, rd_kafka_conf_t *conf)
+{
+    const char *bootstrap = getenv("BOOTSTRAP");
+    if (bootstrap == NULL) {
+        fail("BOOTSTRAP is not set");
+    }
+    set(conf, "bootstrap.servers", bootstrap);
+    return new_client_of(type, conf);
 }
 
 #endif

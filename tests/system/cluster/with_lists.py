@@ -232,6 +232,39 @@ def a_late_voter_finds_the_moved_controller_through_another_voter(test):
     test.settle()
 
 
+def new_list(test):
+    test.begin()
+    return ",".join("%d@127.0.0.1:%d" % pair for pair in zip(test.cluster.nodes, free_ports(3)))
+
+
+def all_addresses_change_in_a_rolling_restart(test):
+    """The first node also restarts before the other nodes have moved."""
+    cluster, peers = test.cluster, new_list(test)
+    for node in (1, 1, 2, 3):
+        cluster[node].stop()
+        cluster[node].peers = peers
+        cluster.start([node])
+        test.settle()
+
+
+def a_node_on_a_new_machine_names_the_old_addresses(test):
+    """Its directory is a copy, so the node dials those addresses only with the advised flag."""
+    cluster, peers = test.cluster, new_list(test)
+    moved = cluster[1]
+    moved.stop()
+    os.rename(moved.directory, moved.directory + ".old")
+    shutil.copytree(moved.directory + ".old", moved.directory)
+    moved.peers = peers
+    moved.launch()
+    pattern = re.compile(r"once with (--join) ([\d.:,]+)")
+    advice = wait_until(lambda: pattern.search(moved.get("/readyz")[1]), 20,
+                        "the node names the old addresses")
+    moved.stop()
+    moved.flags = list(advice.groups())
+    cluster.start([1])
+    test.settle()
+
+
 def the_stored_secret_serves_beside_a_list(test):
     nodes = grow_by_invitation(test)
     nodes[2].stop()
@@ -310,6 +343,8 @@ ALL = [
     a_node_without_a_vote_follows_its_voter_out_of_an_unused_cluster,
     all_voters_move_and_are_given_one_address,
     a_late_voter_finds_the_moved_controller_through_another_voter,
+    all_addresses_change_in_a_rolling_restart,
+    a_node_on_a_new_machine_names_the_old_addresses,
     the_stored_secret_serves_beside_a_list,
     an_empty_node_asks_the_member_that_calls_it,
     join_founds_no_cluster_at_a_similar_address,

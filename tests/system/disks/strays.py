@@ -15,7 +15,7 @@ from broker import ROOT, Failed, Skipped, wait_until
 from checks import same as expect_equal
 from sites import json_rows
 
-MESSAGE_TOO_LARGE, CLUSTER_DENIED, USAGE, DENIED = 10, 31, 2, 77
+NOT_LEADER, TOPIC_DENIED, CLUSTER_DENIED, USAGE, DENIED = 6, 29, 31, 2, 77
 SEGMENT = "%020d.log" % 0
 
 
@@ -141,7 +141,7 @@ def an_interrupted_restore_refuses_producers_and_continues_after_a_kill(case):
     node.start()
     case.cluster.wait_for_isr("old", 1)
     with case.cluster.connect(1) as connection:
-        expect_equal(wire.produce(connection, "old", 5, wire.batch(b""))[0], MESSAGE_TOO_LARGE)
+        expect_equal(wire.produce(connection, "old", 5, wire.batch(b""))[0], NOT_LEADER)
     run_remedy(case)
     expect_equal((records(case, "old"), listed(case)), (records(case, "t"), []))
 
@@ -155,7 +155,9 @@ def an_interrupted_copy_that_has_lost_its_source_leaves_no_transaction_open(case
     (lost / ("%020d.log" % 1)).symlink_to("nowhere")
     ctl(case, "stray", "restore", "old", code=1)
     shutil.rmtree(lost)
-    ctl(case, "stray", "restore", "old")
+    done = case.tool.run(case.cluster[1], "stray", "restore", "old", code=1)
+    expect_equal(("old-0 may lack records" in done.stderr, "old-1 may lack" in done.stderr),
+                 (True, False))
     case.cluster.produce("old", 0, b"next")
     expect_equal(records(case, "old", "--committed"), [(0, 2, "next")])
 
@@ -178,6 +180,29 @@ def a_producer_cannot_end_the_transactions_of_an_interrupted_copy(case):
     ctl(case, "acl", "allow", "--user", "ANONYMOUS", "--operation", "write", "--topic", "old")
     ctl(case, "acl", "allow", "ANONYMOUS", "describe", "cluster")
     expect_equal((conclude(b"old"), conclude(b"own")), (CLUSTER_DENIED, 0))
+
+
+def a_reader_can_neither_copy_nor_hold_a_stray(case):
+    """chronikctl checks the ACLs first, so the test sends the requests itself."""
+    case.start(**{"authorizer.class.name":
+                  "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                  "allow.everyone.if.no.acl.found": "true"})
+    stray = pathlib.Path(case.dir("a"), "old-0-stray")
+    stray.mkdir()
+    (stray / SEGMENT).write_bytes(wire.batch(b"v"))
+    (stray / ("%020d.log" % 1)).symlink_to("nowhere")
+    ctl(case, "stray", "restore", "old", "--as", "own", code=1)
+
+    def send(action):
+        path = str(stray).encode()
+        size = bytes([(len(path) + 1) & 0x7F | 0x80, (len(path) + 1) >> 7])  # a varint
+        body = b"\0" + size + path + bytes([action]) + b"\4own" + bytes(17)
+        with case.cluster.connect(1) as connection:
+            return struct.unpack_from(">h", wire.request(connection, 32124, 0, body), 5)[0]
+    actions = 0, 1, 2, 3, 9, 11  # copy, compare, drop, salvage, hold and reserve
+    ctl(case, "acl", "allow", "ANONYMOUS", "read", "topic", "old")
+    ctl(case, "acl", "allow", "ANONYMOUS", "describe", "cluster")
+    expect_equal([send(action) for action in actions], [TOPIC_DENIED] * len(actions))
 
 
 def a_hole_between_the_files_of_a_stray_is_a_gap_unless_it_is_compacted(case):
@@ -261,6 +286,7 @@ def many_strays_are_listed_in_pages_as_far_as_the_rules_allow(case):
         stray.mkdir()
         (stray / SEGMENT).write_bytes(wire.batch(b"v"))
     ctl(case, "acl", "allow", "other", "read", "topic", "secret")
+    ctl(case, "acl", "allow", "ANONYMOUS", "read", "topic", "old")
     ctl(case, "acl", "allow", "ANONYMOUS", "describe", "cluster")
     ctl(case, "stray", "drop", "old", "--yes", code=DENIED)
     expect_equal(listed(case), [("old", i, 0, 1) for i in range(300)])
@@ -443,6 +469,7 @@ TESTS = [
     an_interrupted_restore_refuses_producers_and_continues_after_a_kill,
     an_interrupted_copy_that_has_lost_its_source_leaves_no_transaction_open,
     a_producer_cannot_end_the_transactions_of_an_interrupted_copy,
+    a_reader_can_neither_copy_nor_hold_a_stray,
     a_hole_between_the_files_of_a_stray_is_a_gap_unless_it_is_compacted,
     no_stray_is_dropped_after_a_gap_that_an_earlier_run_has_met,
     a_mirrors_reset_commits_no_transaction_whose_marker_is_lost,

@@ -19,6 +19,7 @@ import urllib.request
 import queries
 import runner
 from broker import Failed, free_ports, wait_until
+from cluster import BUSY_MACHINE
 from status_case import Case, expect
 
 PREFIX = "Chronikd"
@@ -33,7 +34,6 @@ AGES = {"UncleanElection": (900, START_S), "RemoteObjectsMissing": (900, START_S
 LARGE_FILES = 1 << 20
 LARGE_MACHINE = {"chronik.memory.bytes": 64 << 30, "chronik.network.offload": "always",
                  "num.network.threads": 2}
-BUSY_MACHINE = {"broker.session.timeout.ms": 3000, "chronik.slow.node.ms": 0}
 
 SETTINGS = "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [alerts.yml]\n"
 DISCOVERY = "scrape_configs: [{job_name: chronikd, file_sd_configs: [{files: [targets.json]}]}]\n"

@@ -1,5 +1,6 @@
 chronik_test(api/rights_test USES chronik_api)
 target_compile_definitions(api-rights_test PRIVATE CHRONIK_DOCS="${CMAKE_SOURCE_DIR}/docs/operate")
+chronik_test(api/library_test USES chronik_api)
 chronik_test(api/otlp_test USES chronik_api)
 chronik_test(api/rewinds_test USES chronik_api)
 chronik_test(api/watch_test USES chronik_api)

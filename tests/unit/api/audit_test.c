@@ -113,25 +113,62 @@ static void note_creation(void *is_created, const void *response)
     *(bool *)is_created = in != NULL && in->topics->error == KAFKA_NONE;
 }
 
-static void a_node_that_stops_sends_the_responses_that_wait(struct node *node)
+/* Returns when the topic exists, and the response waits for the audit trail. */
+static void begin_creation(struct node *node, struct client *client, const char *name,
+                           bool *is_created)
 {
-    static struct client client;
-    struct create_topics_request_topic topic = { .name = text_of("t"),
+    struct create_topics_request_topic topic = { .name = text_of(name),
                                                  .num_partitions = 1,
                                                  .replication_factor = 1 };
     const struct create_topics_request request = { .topics = &topic,
                                                    .n_topics = 1,
                                                    .timeout_ms = 10000 };
-    bool is_created = false;
-    client_init(&client, client_machine("c1"), 1);
-    struct machine *was = machine_enter(client.machine);
-    client_ask(&client, 0, &wire_create_topics, 5, &request, 60 * NS_PER_S, note_creation,
-               &is_created);
+    struct machine *was = machine_enter(client->machine);
+    client_ask(client, 0, &wire_create_topics, 5, &request, 60 * NS_PER_S, note_creation,
+               is_created);
     machine_leave(was);
     while (list_empty(&node->broker->api.audit.waits)) {
-        check(!is_created && client.n_failed == 0);
+        check(!*is_created && client->n_failed == 0);
         world_run(world->now_ns + 1000);
     }
+}
+
+static void a_stalled_node_sends_the_responses_that_wait(struct node *node, struct client *client)
+{
+    bool is_created = false;
+    begin_creation(node, client, "stalled", &is_created);
+    machine_pause(&node->machine, (AUDIT_WAIT_S + 20) * NS_PER_S);
+    world_run(world->now_ns + 90 * NS_PER_S);
+    check(is_created);
+}
+
+static void note_timeout(struct audit_wait *wait, bool is_committed)
+{
+    (void)wait;
+    check(!is_committed);
+}
+
+static void a_wait_for_an_unwritten_event_times_out(struct node *node)
+{
+    struct api *api = &node->broker->api;
+    struct audit_wait wait;
+    struct machine *was = machine_enter(&node->machine);
+    check(audit_submit(api, NULL, (struct trail_event){ .ring = TRAIL_ADMIN }));
+    timer_set_in(&api->audit.flush, 2 * NS_PER_S * AUDIT_WAIT_S);
+    audit_wait(api, &wait, AUDIT_WAIT_S, note_timeout);
+    machine_leave(was);
+    world_run(world->now_ns + AUDIT_WAIT_S * NS_PER_S - NS_PER_S / 2);
+    check(wait.done != NULL);
+    world_run(world->now_ns + NS_PER_S);
+    check(wait.done == NULL);
+    world_run(world->now_ns + 2 * NS_PER_S * AUDIT_WAIT_S);
+}
+
+static void a_node_that_stops_sends_the_responses_that_wait(struct node *node,
+                                                            struct client *client)
+{
+    bool is_created = false;
+    begin_creation(node, client, "t", &is_created);
     node_stop(node);
     world_run(world->now_ns + 60 * NS_PER_S);
     check(is_created && node->broker == NULL && node->exit_code == 0);
@@ -156,6 +193,7 @@ static void a_full_disk_keeps_its_reserve_for_changes(struct node *node)
 
 int main(void)
 {
+    static struct client client;
     struct node node;
     world_open(mem_zalloc(sizeof *world), 1);
     network_open(mem_zalloc(sizeof *network), 100000);
@@ -173,7 +211,10 @@ int main(void)
     an_idle_trail_expires(&node);
     a_full_queue_drops_refusals_before_changes(&node);
     a_full_disk_keeps_its_reserve_for_changes(&node);
-    a_node_that_stops_sends_the_responses_that_wait(&node);
+    a_wait_for_an_unwritten_event_times_out(&node);
+    client_init(&client, client_machine("c1"), 1);
+    a_stalled_node_sends_the_responses_that_wait(&node, &client);
+    a_node_that_stops_sends_the_responses_that_wait(&node, &client);
     check(!world->failed);
     printf("passed\n");
     return 0;

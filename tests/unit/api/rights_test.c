@@ -46,7 +46,7 @@ static void the_page_ends_with_the_table(void **state)
         assert_int_equal(fclose(f), 0);
     } else if (!bytes_equal(buf_bytes(&table), bytes_part(buf_bytes(&page), len, page.len - len))) {
         fail_msg("docs/operate/access.md does not match src/api/table.c: run "
-                 "`ninja -C build/release docs`");
+                 "`ninja -C build/check docs`");
     }
     buf_release(&table);
     buf_release(&page);

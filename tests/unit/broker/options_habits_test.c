@@ -240,11 +240,27 @@ static void a_founder_joins_no_other_cluster(void **state)
     has_served(s, true);
     file(s, "controller.quorum.bootstrap.servers=elsewhere:9093\n");
     assert_int_equal(run(s), 0);
-    assert_true(said(s, DIAG_WARN, "stays in it since its log directory has data"));
+    assert_true(said(s, DIAG_INFO, "stays in it since its log directory has data"));
     assert_false(options_join(&s->options) || s->options.asks_to_join);
     arg(s, "--join=localhost:9093");
     assert_int_equal(run(s), 0);
     assert_true(s->options.asks_to_join && !options_join(&s->options));
+}
+
+static void a_node_for_development_does_not_wait_for_calls(void **state)
+{
+    struct fixture *s = *state;
+    assert_int_equal(run(s), 0);
+    assert_false(s->options.awaits_calls);
+    arg(s, "--listen=127.0.0.1:9192");
+    assert_int_equal(run(s), 0);
+    assert_false(s->options.awaits_calls);
+    arg(s, "--listen=0.0.0.0:9092");
+    assert_int_equal(run(s), 0);
+    assert_true(s->options.awaits_calls);
+    arg(s, "--dev");
+    assert_int_equal(run(s), 0);
+    assert_false(s->options.awaits_calls);
 }
 
 static void a_directory_of_one_of_several_kafkas_has_not_served(void **state)
@@ -450,6 +466,7 @@ int main(void)
         FIXTURE_TEST(a_node_of_a_larger_cluster_does_not_start_alone),
         FIXTURE_TEST(a_node_joins_the_members_in_its_file),
         FIXTURE_TEST(a_founder_joins_no_other_cluster),
+        FIXTURE_TEST(a_node_for_development_does_not_wait_for_calls),
         FIXTURE_TEST(kafkas_file_with_other_listeners_starts_alone),
         FIXTURE_TEST(one_machine_starts_alone),
         FIXTURE_TEST(a_directory_that_has_served_goes_on),

@@ -26,11 +26,6 @@ void meta_quorum(struct meta *meta, struct meta_quorum *ret_quorum)
     *ret_quorum = (struct meta_quorum){ .leader = 1, .n_voters = 1 };
 }
 
-void meta_cancel(struct meta *meta, struct meta_request *request)
-{
-    (void)meta, (void)request;
-}
-
 int64_t meta_broker_epoch(const struct meta *meta)
 {
     (void)meta;

@@ -37,11 +37,6 @@ void meta_quorum(struct meta *meta, struct meta_quorum *ret_quorum)
     *ret_quorum = (struct meta_quorum){ .leader = 1, .n_voters = 1 };
 }
 
-void meta_cancel(struct meta *meta, struct meta_request *request)
-{
-    (void)meta, (void)request;
-}
-
 int64_t meta_broker_epoch(const struct meta *meta)
 {
     (void)meta;
@@ -286,6 +281,24 @@ static void records_are_withheld_if_the_lease_ends_while_they_wait(void **state)
     assert_int_equal(result->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     assert_true(result->n_acquired == 0 && result->batches.len == 0);
     share_request_end(&fixture.request);
+}
+
+static void a_fetch_that_a_limit_stops_does_not_wait_for_min_bytes(void **state)
+{
+    enum { LOCKS = 2000 }; /* the default limit */
+    (void)state;
+    put(30, 100, 8);
+    assert_int_equal(fetch(100, 1000), 100);
+    for (int is_lock_limit = 0; is_lock_limit < 2; is_lock_limit++) {
+        const struct share_result *result = begin(2 * LOCKS, 1000);
+        fixture.request.min_bytes = fixture.request.max_bytes = is_lock_limit ? MIB(1) : 5000;
+        share_request_run(&fixture.request);
+        run_until(&fixture.fx, is_done);
+        assert_true(loop_now_ns(fixture.fx.loop) < fixture.request.deadline_ns);
+        assert_true(result->n_acquired > 0);
+        assert_int_equal(result->acquired[result->n_acquired - 1].last == LOCKS - 1, is_lock_limit);
+        share_request_end(&fixture.request);
+    }
 }
 
 /* ---- bounds -----------------------------------------------------------------------------------*/
@@ -732,6 +745,7 @@ int main(void)
         FIXTURE_TEST(a_fenced_write_confirms_nothing_and_drops_the_state),
         FIXTURE_TEST(a_write_without_a_response_confirms_nothing_and_is_repeated),
         FIXTURE_TEST(records_are_withheld_if_the_lease_ends_while_they_wait),
+        FIXTURE_TEST(a_fetch_that_a_limit_stops_does_not_wait_for_min_bytes),
         FIXTURE_TEST(a_response_refers_to_about_16_mib_of_reads),
         FIXTURE_TEST(no_record_is_acquired_before_there_is_memory_for_it),
         FIXTURE_TEST(a_fetch_stops_skipping_when_its_wait_is_over),

@@ -32,8 +32,8 @@ static int set_up_nodes(void **state, unsigned n)
                                                     .highest_producer_id = -1 };
         t->reports[i] = (struct controller_report){ i + 1, &t->requests[i] };
     }
-    t->base.c.reports = t->reports;
-    t->base.c.n_reports = n;
+    t->base.c.adoption.reports = t->reports;
+    t->base.c.adoption.n_reports = n;
     t->kafka = image_new();
     *state = t;
     return 0;
@@ -54,7 +54,7 @@ static int tear_down(void **state)
     struct adopt_case *t = *state;
     image_free(t->kafka);
     buf_release(&t->encoded);
-    t->base.c.reports = NULL; /* they are the test's */
+    t->base.c.adoption.reports = NULL; /* they are the test's */
     end(&t->base);
     free(t);
     return 0;
@@ -399,7 +399,7 @@ static void without_a_replica_that_was_in_sync_there_is_no_leader(void **state)
     report_topics(t, 2, &other, 1); /* node 2 has its disk, but not this log */
     report_topics(t, 1, &old, 1);
     assert_int_equal(decide_report(t, 1), DECIDE_LATER);
-    kafka_brokers_give_up(&t->base.c.kafka);
+    kafka_brokers_give_up(&t->base.c.adoption.kafka);
     settle_report(t, 1);
     const struct image_partition *p = &topic(t, "t")->partitions[0];
     assert_ids(p->replicas, p->n_replicas, "1 2");
@@ -482,9 +482,9 @@ static void a_name_goes_to_the_node_that_has_seen_the_newest_metadata(void **sta
     t->requests[0].metadata_index = 20;
     t->requests[2].metadata_index = 30;
     controller_find_node(&t->base.c, 3)->votes = false;
-    t->base.c.n_voters = t->base.c.n_reports = 2;
+    t->base.c.n_voters = t->base.c.adoption.n_reports = 2;
     assert_int_equal(decide_report(t, 1), DECIDE_LATER);
-    t->base.c.n_reports = 3;
+    t->base.c.adoption.n_reports = 3;
     settle_report(t, 1);
     assert_int_equal(topic(t, "t")->id.bytes[0], 2);
 }
@@ -506,7 +506,7 @@ static void giving_up_the_isr_does_not_elect_an_outdated_replica(void **state)
     assert_true(text_is(plan->problems[0].losses[0].topic, "outdated"));
     assert_true(text_is(plan->problems[0].losses[0].replicas, "1"));
     node_plan_free(plan);
-    kafka_brokers_give_up(&t->base.c.kafka);
+    kafka_brokers_give_up(&t->base.c.adoption.kafka);
     settle_report(t, 1);
     assert_int_equal(topic(t, "outdated")->partitions[0].n_isr, 0);
     assert_isr(&topic(t, "safe")->partitions[0], "1");
@@ -520,16 +520,16 @@ static void forget_the_third(struct adopt_case *t)
     layout_release(&BROKER_LAYOUT, &t->base.image->brokers[2]->broker);
     free(t->base.image->brokers[2]);
     t->base.image->n_brokers = 2;
-    t->base.c.n_reports = 2;
+    t->base.c.adoption.n_reports = 2;
 }
 
 static void a_new_cluster_begins_with_its_majority(void **state)
 {
     struct adopt_case *t = *state;
     forget_the_third(t);
-    t->base.c.n_reports = 1;
+    t->base.c.adoption.n_reports = 1;
     assert_int_equal(decide_report(t, 1), DECIDE_LATER); /* the second one is there, too */
-    t->base.c.n_reports = 2;
+    t->base.c.adoption.n_reports = 2;
     settle_report(t, 1);
     settle_report(t, 2);
 }
@@ -554,9 +554,9 @@ static void the_first_adoption_waits_for_an_observer_that_is_down(void **state)
     third->votes = false;
     third->gone = true;
     t->base.c.n_voters = 2;
-    t->base.c.n_reports = 2;
+    t->base.c.adoption.n_reports = 2;
     assert_int_equal(decide_report(t, 1), DECIDE_LATER);
-    t->base.c.n_reports = 3;
+    t->base.c.adoption.n_reports = 3;
     settle_report(t, 1);
     assert_non_null(topic(t, "a"));
 }
@@ -586,8 +586,8 @@ static void report_alone(struct adopt_case *t, int32_t node)
         c->nodes[i].votes = c->nodes[i].id == 1;
     }
     c->n_voters = 1;
-    c->reports = &t->reports[node - 1];
-    c->n_reports = 1;
+    c->adoption.reports = &t->reports[node - 1];
+    c->adoption.n_reports = 1;
     settle_report(t, node);
 }
 
@@ -610,7 +610,7 @@ static void each_replica_that_is_brought_may_lead(void **state)
     p = partition_of(t->base.image, "t", 0);
     assert_ids(p->replicas, p->n_replicas, "2 3");
     assert_elr(p, "2 3");
-    assert_true(t->base.c.election_due); /* all have reported */
+    assert_int_equal(t->base.c.elections.state, ELECTIONS_DUE); /* all have reported */
 }
 
 static void partitions_that_were_added_meanwhile_are_adopted(void **state)

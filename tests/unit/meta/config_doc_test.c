@@ -22,7 +22,7 @@ static void the_page_is_up_to_date(void **state)
     fclose(f);
     if (!bytes_equal(buf_bytes(&want), buf_bytes(&have))) {
         fail_msg("docs/operate/config.md does not match config.def: run "
-                 "`ninja -C build/release docs`");
+                 "`ninja -C build/check docs`");
     }
     buf_release(&want);
     buf_release(&have);

@@ -226,7 +226,7 @@ static void a_majority_is_enough_after_some_patience(void **state)
     (void)state;
     struct decide_case t;
     begin_unformed(&t, 3);
-    t.c.voters_timed_out = true;
+    t.c.formation.voters_timed_out = true;
     assert_int_equal(register_node(&t, 1, 1, "", -1), DECIDE_LATER);
     assert_int_equal(register_node(&t, 2, 1, "", -1), DECIDE_DONE);
     assert_true(t.d.n > 0);
@@ -459,14 +459,14 @@ static void preferred_leaders_lead_again_when_it_is_time(void **state)
         assert_int_equal(apply_one(t.image, COMMAND_CHANGE_PARTITIONS, &c).error, KAFKA_NONE);
     }
     assert_false(does_duty(&t)); /* it was not asked for */
-    t.c.balance_due = true;
+    t.c.balance.is_due = true;
     uint64_t index = image_index(t.image);
     assert_true(does_duty(&t));
     assert_int_equal(image_index(t.image), index + 1); /* one entry for all */
     for (int32_t i = 0; i < 3; i++) {
         assert_int_equal(partition_of(t.image, "t", i)->leader, 1);
     }
-    assert_false(t.c.balance_due);
+    assert_false(t.c.balance.is_due);
     end(&t);
 }
 
@@ -487,11 +487,11 @@ static void where_logs_end_decides_after_a_cut(void **state)
         t.c.nodes[node - 1].gone = false;
         assert_int_equal(decide_as(&t, node, META_BROKER_STATE, &request), DECIDE_DONE);
         apply_decision(t.image, &t.d);
-        assert_true(t.c.election_due); /* 1 waits for 2 */
+        assert_int_equal(t.c.elections.state, ELECTIONS_DUE); /* 1 waits for 2 */
         assert_int_equal(partition_of(t.image, "t", 0)->leader, node == 1 ? -1 : 2);
     }
     assert_false(does_duty(&t));
-    assert_false(t.c.election_due);
+    assert_int_equal(t.c.elections.state, ELECTIONS_IDLE);
     controller_forget(&t.c);
     end(&t);
 }
@@ -533,10 +533,10 @@ static void the_high_watermark_decides_about_a_restarted_follower(void **state)
         assert_elr(partition_of(t.image, "t", 0), CASES[i].elr);
         t.c.nodes[0].gone = true;
         assert_true(does_duty(&t));
-        t.c.ends_timed_out = true;
+        t.c.elections.state = ELECTIONS_OVERDUE;
         does_duty(&t);
         assert_int_equal(partition_of(t.image, "t", 0)->leader, CASES[i].successor);
-        assert_false(t.c.election_due);
+        assert_int_equal(t.c.elections.state, ELECTIONS_IDLE);
         controller_forget(&t.c);
         end(&t);
     }
@@ -651,12 +651,12 @@ static void topics_are_taken_over_from_the_best_replica_when_all_have_reported(v
     struct controller_report reports[3] = { { 1, &r1 }, { 2, &r2 }, { 3, &r3 } };
     begin(&t, 3, NULL);
     topic_2.logs = of_2;
-    t.c.reports = reports;
-    t.c.n_reports = 1;
+    t.c.adoption.reports = reports;
+    t.c.adoption.n_reports = 1;
     assert_int_equal(report(&t, 1, &r1), DECIDE_LATER);
-    t.c.n_reports = 2;
+    t.c.adoption.n_reports = 2;
     assert_int_equal(report(&t, 2, &r2), DECIDE_LATER);
-    t.c.n_reports = 3;
+    t.c.adoption.n_reports = 3;
     report(&t, 3, &r3);
     assert_int_equal(report(&t, 1, &r1), DECIDE_DONE);
     apply_decision(t.image, &t.d);
@@ -673,13 +673,13 @@ static void topics_are_taken_over_from_the_best_replica_when_all_have_reported(v
     const struct uuid directory = { { 1, 100 } };
     assert_true(image_directory(image_broker(t.image, 1), &directory)->known);
 
-    t.c.n_reports = 2; /* what the others report is settled by now */
+    t.c.adoption.n_reports = 2; /* what the others report is settled by now */
     assert_int_equal(report(&t, 3, &r3), DECIDE_LATER);
-    t.c.n_reports = 3;
+    t.c.adoption.n_reports = 3;
     assert_int_equal(report(&t, 2, &r2), DECIDE_DONE);
     apply_decision(t.image, &t.d);
     assert_int_equal(image_topic_count(t.image), 1);
-    t.c.reports = NULL;
+    t.c.adoption.reports = NULL;
     end(&t);
 }
 
@@ -693,8 +693,8 @@ static void a_name_that_is_taken_is_refused_to_a_directory(void **state)
     struct controller_report reports[1] = { { 1, &r } };
     begin(&t, 1, NULL);
     apply_topic(t.image, "taken", 1, 1, (int32_t[]){ 1 }, 1);
-    t.c.reports = reports;
-    t.c.n_reports = 1;
+    t.c.adoption.reports = reports;
+    t.c.adoption.n_reports = 1;
     assert_int_equal(report(&t, 1, &r), DECIDE_DONE);
     const struct meta_report_directory_response *answer = t.response;
     assert_int_equal(answer->n_topics, 1);
@@ -702,7 +702,7 @@ static void a_name_that_is_taken_is_refused_to_a_directory(void **state)
     apply_decision(t.image, &t.d);
     assert_int_equal(image_topic_count(t.image), 1);
     assert_true(image_broker(t.image, 1)->directories[0].known);
-    t.c.reports = NULL;
+    t.c.adoption.reports = NULL;
     end(&t);
 }
 

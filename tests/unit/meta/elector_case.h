@@ -61,15 +61,17 @@ static inline void unfence(struct elector_case *t, int32_t broker)
 
 static inline void restart(struct elector_case *t, int32_t broker, bool proven)
 {
-    elector_restart(elect_on(t), broker, proven);
+    elector_restart(elect_on(t),
+                    &(struct elector_restart){ .broker = broker, .is_proven = proven });
     apply_changes(t);
     apply_register(t->image, broker, 2, NULL);
 }
 
 static inline void set_isr(struct elector_case *t, const int32_t *ids, int32_t n)
 {
-    elector_set_isr(elect_on(t), image_topic(t->image, text_of("t")), 0, ids, n, IMAGE_RECOVERED,
-                    0);
+    elector_set_isr(
+        elect_on(t), image_topic(t->image, text_of("t")), 0,
+        &(struct elector_isr){ .members = ids, .n_members = n, .recovery = IMAGE_RECOVERED });
     apply_changes(t);
 }
 

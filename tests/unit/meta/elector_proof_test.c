@@ -65,9 +65,10 @@ static void damage_of_one_log_is_damage_of_one_log(void **state)
                                        { .topic_id = { { 2 } }, .partition = 0 } };
     begin(&t, 3);
     apply_topic(t.image, "t", 1, 3, (int32_t[]){ 1 }, 1);
-    elect_on(&t)->damaged = damaged;
-    t.e.n_damaged = countof(damaged);
-    elector_restart(&t.e, 1, true);
+    elector_restart(elect_on(&t), &(struct elector_restart){ .broker = 1,
+                                                             .is_proven = true,
+                                                             .damaged = damaged,
+                                                             .n_damaged = countof(damaged) });
     apply_changes(&t);
     assert_elr(partition_of(t.image, "t", 0), "1");
     assert_elr(partition_of(t.image, "t", 1), "");
@@ -165,10 +166,10 @@ static void after_a_power_cut_the_longest_log_leads(void **state)
     struct log_ends ends[2] = { { .items = &logs[0], .n = 1 }, { .items = &logs[1], .n = 1 } };
     begin_after_a_cut(&t, ends);
     unfence_with_ends(&t, 2, ends, 1);
-    assert_true(t.e.waits); /* for 3 */
+    assert_true(t.e.outcome.awaits_ends); /* for 3 */
     assert_int_equal(partition_of(t.image, "t", 0)->leader, -1);
     unfence_with_ends(&t, 3, ends, 2);
-    assert_false(t.e.waits);
+    assert_false(t.e.outcome.awaits_ends);
     const struct image_partition *p = partition_of(t.image, "t", 0);
     assert_int_equal(p->leader, 3); /* the later epoch counts, before the offset */
     assert_isr(p, "3");
@@ -191,7 +192,7 @@ static void a_single_report_needs_an_unclean_election(void **state)
     elector_elect_leaderless(&t.e);
     apply_changes(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, -1);
-    assert_int_equal(t.e.stall.n_partitions, 1);
+    assert_int_equal(t.e.outcome.stall.n_partitions, 1);
     elect_on(&t)->ends = ends;
     t.e.n_ends = 1;
     elector_elect(&t.e, image_topic(t.image, text_of("t")), 0, ELECT_UNCLEAN);
@@ -302,14 +303,14 @@ static void the_most_complete_replica_leads_an_undecided_partition(void **state)
     begin_undecided(&t, ends);
     elect_undecided(&t, ends + 1, 2, false);
     assert_int_equal(t.e.n, 0); /* 1 serves, and has not reported */
-    assert_true(t.e.waits);
+    assert_true(t.e.outcome.awaits_ends);
     elector_release(&t.e);
     elect_undecided(&t, ends + 1, 2, true);
     assert_int_equal(t.e.n, 0);
-    assert_false(t.e.waits);
-    assert_int_equal(t.e.stall.n_partitions, 1);
-    assert_true(text_is(t.e.stall.topics, "t"));
-    assert_ids(t.e.stall.brokers.ids, (unsigned)t.e.stall.brokers.n, "1");
+    assert_false(t.e.outcome.awaits_ends);
+    assert_int_equal(t.e.outcome.stall.n_partitions, 1);
+    assert_true(text_is(t.e.outcome.stall.topics, "t"));
+    assert_ids(t.e.outcome.stall.brokers.ids, (unsigned)t.e.outcome.stall.brokers.n, "1");
     elector_release(&t.e);
 
     elect_undecided(&t, ends, 3, false);
@@ -333,7 +334,7 @@ static void reports_from_before_the_last_leader_do_not_count(void **state)
     ends[0].items = &old;
     elect_undecided(&t, ends, 3, true);
     assert_int_equal(t.e.n, 0);
-    assert_ids(t.e.stall.brokers.ids, (unsigned)t.e.stall.brokers.n, "1");
+    assert_ids(t.e.outcome.stall.brokers.ids, (unsigned)t.e.outcome.stall.brokers.n, "1");
     elector_release(&t.e);
     end(&t);
 }
@@ -348,7 +349,7 @@ static void an_undecided_partition_waits_for_brokers_without_a_replica(void **st
     apply_register(t.image, 4, 1, NULL);
     elect_undecided(&t, ends, 3, true);
     assert_int_equal(t.e.n, 0);
-    assert_ids(t.e.stall.brokers.ids, (unsigned)t.e.stall.brokers.n, "4");
+    assert_ids(t.e.outcome.stall.brokers.ids, (unsigned)t.e.outcome.stall.brokers.n, "4");
     elector_release(&t.e);
     settle_directory(&t, 4);
     elect_undecided(&t, ends, 3, false);
@@ -384,13 +385,12 @@ static void replicas_of_an_undecided_partition_stay_eligible(void **state)
     begin_undecided(&t, ends);
     restart(&t, 1, true);
     restart(&t, 2, false);
-    elect_on(&t)->damaged = &damaged;
-    t.e.n_damaged = 1;
-    elector_restart(&t.e, 3, true);
+    elector_restart(elect_on(&t),
+                    &(struct elector_restart){
+                        .broker = 3, .is_proven = true, .damaged = &damaged, .n_damaged = 1 });
     apply_changes(&t);
     assert_elr(partition_of(t.image, "t", 0), "1 2 3");
-    elect_on(&t)->lost = true;
-    elector_restart(&t.e, 1, false);
+    elector_restart(elect_on(&t), &(struct elector_restart){ .broker = 1, .is_lost = true });
     apply_changes(&t);
     assert_elr(partition_of(t.image, "t", 0), "2 3");
     end(&t);
@@ -456,7 +456,8 @@ static void a_log_that_ends_in_a_void_epoch_loses(void **state)
     for (int32_t n_void = 0; n_void <= 1; n_void++) {
         struct elector_case t;
         const struct image_partition *p = begin_in_epoch_2(&t);
-        elector_set_isr(elect_on(&t), image_topic(t.image, text_of("t")), 0, ABC, 2, -1, n_void);
+        elector_set_isr(elect_on(&t), image_topic(t.image, text_of("t")), 0,
+                        &(struct elector_isr){ ABC, 2, .recovery = -1, .n_void_epochs = n_void });
         apply_changes(&t);
         restart_with_last_epochs(&t, 0, 1);
         assert_int_equal(p->leader, n_void > 0 ? 1 : 2);
@@ -481,7 +482,7 @@ static void only_the_election_of_a_restarted_replica_trusts_a_disk(void **state)
     assert_int_equal(p->disk_last_epoch, 2); /* node 3 has missed both elections */
 
     set_isr(&t, ABC, 2);
-    elector_reassign(elect_on(&t), image_topic(t.image, text_of("t")), 0, ABC, 2);
+    elector_reassign(elect_on(&t), image_topic(t.image, text_of("t")), 0, ABC, 2, MOVE_BY_OPERATOR);
     apply_changes(&t);
     assert_int_equal(p->recovered_epoch, p->disk_epoch); /* so node 3 keeps its log */
     end(&t);

@@ -284,7 +284,8 @@ static void a_stopping_leader_is_replaced_by_the_next_replica_in_sync(void **sta
 
     unfence(&t, 3);
     elector_take_down(elect_on(&t), 1);
-    elector_set_isr(&t.e, image_topic(t.image, text_of("t")), 0, (int32_t[]){ 1, 3 }, 2, -1, 0);
+    elector_set_isr(&t.e, image_topic(t.image, text_of("t")), 0,
+                    &(struct elector_isr){ (int32_t[]){ 1, 3 }, 2, .recovery = -1 });
     apply_changes(&t);
     p = partition_of(t.image, "t", 0);
     assert_int_equal(p->leader, 3);
@@ -301,18 +302,19 @@ static void preferred_leaders_get_their_partitions_back(void **state)
     apply_topic(t.image, "t", 1, 10, ABC, 3);
     fence(&t, 1);
     unfence(&t, 1);
-    elector_balance(elect_on(&t), 100);
+    elector_balance(elect_on(&t), NULL, 100);
     assert_int_equal(t.e.n, 0); /* not in sync yet */
     elector_release(&t.e);
     struct elector *e = elect_on(&t);
     for (int32_t i = 0; i < 10; i++) {
-        elector_set_isr(e, image_topic(t.image, text_of("t")), i, (int32_t[]){ 2, 3, 1 }, 3, -1, 0);
+        elector_set_isr(e, image_topic(t.image, text_of("t")), i,
+                        &(struct elector_isr){ (int32_t[]){ 2, 3, 1 }, 3, .recovery = -1 });
     }
     apply_changes(&t);
-    elector_balance(elect_on(&t), 4);
+    elector_balance(elect_on(&t), NULL, 4);
     assert_int_equal(t.e.n, 4);
     apply_changes(&t);
-    elector_balance(elect_on(&t), 100);
+    elector_balance(elect_on(&t), NULL, 100);
     assert_int_equal(t.e.n, 6);
     apply_changes(&t);
     for (int32_t i = 0; i < 10; i++) {

@@ -26,6 +26,7 @@ static bool combination(unsigned number, struct formation_facts *f)
     for (size_t i = 0; i < countof(flags); i++) {
         *flags[i] = draw(&number, 2);
     }
+    f->is_alone = f->wins_tie; /* no decision reads both, and another flag would double the time */
     return number == 0;
 }
 
@@ -55,8 +56,12 @@ static void check_start(unsigned n, const struct formation_facts *f, struct form
             v.action == FORMATION_STAY);
 
     /* A sole voter does not serve at once if it has a reason to expect other nodes. */
-    IMPLIES(is_opened_founder && f->is_sole_voter && (f->expects_peers || f->asks_to_join),
+    IMPLIES(is_opened_founder && f->is_sole_voter &&
+                (f->expects_peers || (f->asks_to_join && !f->is_pinned)),
             v.action != FORMATION_STAY);
+
+    /* The invitation of its own cluster is no reason to refuse a node. */
+    IMPLIES(f->is_pinned, v.action != FORMATION_REFUSE);
     IMPLIES(v.action == FORMATION_WAIT, f->expects_peers);
     IMPLIES(true, !v.is_conflict && v.action != FORMATION_ABANDON && v.action != FORMATION_LEAVE);
 }
@@ -82,7 +87,7 @@ static void check_contact(unsigned n, const struct formation_facts *f, struct fo
 {
     bool is_passive = v.action == FORMATION_STAY || v.action == FORMATION_WAIT;
 
-    /* A peer without the secret changes nothing. */
+    /* Otherwise, a peer without the secret changes nothing. */
     IMPLIES(f->contact < CONTACT_FOUND, is_passive && !v.is_conflict);
 
     /* Only an unused cluster is abandoned, and never against cluster.id. */
@@ -99,6 +104,7 @@ static void check_contact(unsigned n, const struct formation_facts *f, struct fo
                  (f->phase != FORMATION_REGISTERED && !f->is_sole_voter && f->is_credible)));
     IMPLIES(v.action == FORMATION_LEAVE, f->contact == CONTACT_REMOVED && f->is_credible);
     IMPLIES(v.action == FORMATION_REFUSE, f->phase != FORMATION_REGISTERED);
+    IMPLIES(v.action == FORMATION_REFUSE && f->is_pinned, f->is_sole_voter);
 
     /* Two clusters that have met never go unnoticed. */
     IMPLIES(f->contact >= CONTACT_FOUND && f->peer >= CLUSTER_FORMED && f->kin == KIN_STRANGER,
@@ -106,6 +112,17 @@ static void check_contact(unsigned n, const struct formation_facts *f, struct fo
     if (f->own == CLUSTER_FOUNDING && f->phase != FORMATION_UNOPENED) {
         check_founder(n, f, v);
     }
+}
+
+static void check_call(unsigned n, const struct formation_facts *f, struct formation_verdict v)
+{
+    bool is_unused = f->own == CLUSTER_FORMED || f->own == CLUSTER_UNUSED;
+    bool is_new = f->phase == FORMATION_OPENED && f->is_empty;
+
+    /* An unproven caller stops a single node without data, and no other node. */
+    IMPLIES(true, (v.action != FORMATION_STAY) == (f->is_alone && (is_unused || is_new)));
+    IMPLIES(v.action != FORMATION_STAY, v.action == (is_new ? FORMATION_HOLD : FORMATION_ABANDON));
+    IMPLIES(!is_new, v.is_conflict == (f->is_alone && f->own == CLUSTER_USED));
 }
 
 static void every_combination_keeps_the_rules(void **state)
@@ -116,7 +133,9 @@ static void every_combination_keeps_the_rules(void **state)
     for (unsigned n = 0; combination(n, &f); n++) {
         struct formation_verdict v = formation_decide(&f);
         n_of_action[v.action]++;
-        (f.contact == CONTACT_NONE ? check_start : check_contact)(n, &f, v);
+        (f.contact == CONTACT_NONE     ? check_start
+         : f.contact == CONTACT_CALLED ? check_call
+                                       : check_contact)(n, &f, v);
     }
     for (size_t i = 0; i < countof(n_of_action); i++) {
         assert_true(n_of_action[i] > 0);

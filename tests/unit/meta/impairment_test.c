@@ -118,14 +118,92 @@ static void no_isr_falls_below_its_minimum(void **state)
 
 static void slowness_leaves_two_replicas(void **state)
 {
+    struct meta_change_isr_request_member two[] = { { 3, -1 }, { 1, -1 } };
     (void)state;
     begin_settled("1");
-    vitals[2].room = VITALS_ROOM_NONE;
+    assert_int_equal(change_isr(&t, 3, 0, 0, two, 2), KAFKA_NONE);
     vitals[3].loop_ms = 400;
     pass_ms(WATCH_PERSIST_MS - 2 * TICK_MS);
     expect_state(3, 2, IMPAIRMENT_NONE);
     pass_ms(5 * TICK_MS);
     expect_state(1, 2, IMPAIRMENT_SLOW_PROCESSOR);
+    end(&t);
+}
+
+enum other_fault { OTHER_IS_FULL, OTHER_IS_FENCED, OTHER_FAULTS };
+
+static void set_fault_of_2(enum other_fault fault, bool is_present)
+{
+    if (fault == OTHER_IS_FULL) {
+        vitals[2].room = is_present ? VITALS_ROOM_NONE : VITALS_ROOM_AMPLE;
+    } else {
+        apply_state(t.image, 2, is_present);
+    }
+}
+
+static void a_slow_node_is_not_set_aside_beside_another_fault(void **state)
+{
+    (void)state;
+    for (enum other_fault fault = 0; fault < OTHER_FAULTS; fault++) {
+        begin_settled("2");
+        set_fault_of_2(fault, true);
+        vitals[3].loop_ms = 400;
+        pass_ms(3 * WATCH_PERSIST_MS);
+        assert_int_equal(image_broker(t.image, 3)->impairment, IMPAIRMENT_NONE);
+        set_fault_of_2(fault, false);
+        pass_ms(WATCH_PERSIST_MS - 2 * TICK_MS);
+        assert_int_equal(image_broker(t.image, 3)->impairment, IMPAIRMENT_NONE);
+        pass_ms(4 * TICK_MS);
+        assert_int_equal(image_broker(t.image, 3)->impairment, IMPAIRMENT_SLOW_PROCESSOR);
+        set_fault_of_2(fault, true);
+        pass_ms(SESSION_MS + TICK_MS);
+        assert_int_equal(image_broker(t.image, 3)->impairment, IMPAIRMENT_NONE);
+        end(&t);
+    }
+}
+
+static void a_saturated_node_returns_to_the_isrs_without_its_leaderships(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    vitals[3].disk_ms = 400;
+    pass_ms(WATCH_PERSIST_MS + SESSION_MS);
+    expect_state(2, 2, IMPAIRMENT_SLOW_DISK);
+    vitals[2] = (struct vitals){ .has_saturated_peer = true, .saturated_peer = 3 };
+    pass_ms(TICK_MS);
+    vitals[2].has_saturated_peer = false;
+    rejoin_3();
+    for (unsigned s = 0; s < 2 * WATCH_EXCUSE_S; s += 3) {
+        pass_ms(3000);
+        t.c.balance.is_due = true;
+        expect_state(2, 3, IMPAIRMENT_NONE);
+    }
+    vitals[3].disk_ms = 0;
+    pass_ms(WATCH_EXCUSE_S * 1000 - SESSION_MS);
+    expect_state(2, 3, IMPAIRMENT_NONE);
+    pass_ms(WATCH_PERSIST_MS + SESSION_MS);
+    expect_state(3, 3, IMPAIRMENT_NONE);
+    vitals[3].disk_ms = 400;
+    pass_ms(WATCH_PERSIST_MS + SESSION_MS);
+    expect_state(2, 2, IMPAIRMENT_SLOW_DISK);
+    end(&t);
+}
+
+/* A controller of an earlier release records both impairments. */
+static void a_slow_member_spares_a_full_node(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    for (int32_t id = 2; id <= 3; id++) {
+        const struct command_set_impairment command = {
+            .id = id,
+            .epoch = image_broker(t.image, id)->epoch,
+            .impairment = id == 2 ? IMPAIRMENT_FULL_DISK : IMPAIRMENT_SLOW_DISK,
+        };
+        assert_int_equal(apply_one(t.image, COMMAND_SET_IMPAIRMENT, &command).error, KAFKA_NONE);
+    }
+    assert_true(impairment_is_spared(t.image, partition(), 2, image_broker(t.image, 2)));
+    assert_false(impairment_is_spared(t.image, partition(), 2, image_broker(t.image, 3)));
     end(&t);
 }
 
@@ -255,7 +333,7 @@ static void each_relapse_doubles_the_probation(void **state)
         vitals[3].room = VITALS_ROOM_AMPLE;
         pass_ms(2 * TICK_MS);
         rejoin_3();
-        t.c.balance_due = true;
+        t.c.balance.is_due = true;
         if (WAITS_S[i] > 0) {
             pass_ms(WAITS_S[i] * 1000 - 2 * TICK_MS);
             expect_state(2, 3, IMPAIRMENT_NONE);
@@ -318,6 +396,17 @@ static void a_culprit_is_far_slower_than_all_other_nodes(void **state)
     }
 }
 
+static void a_short_stall_hides_no_broken_link(void **state)
+{
+    (void)state;
+    struct triage_node nodes[N] = { { .id = 1, .vitals.loop_ms = 400, .rank = 1 },
+                                    { .id = 2, .vitals.links[0] = { 1, 2000, true } },
+                                    { .id = 3 } };
+    assert_int_equal(triage_delays(nodes, N, 100).impairment, IMPAIRMENT_BROKEN_LINK);
+    nodes[0].vitals.loop_ms = 1000;
+    assert_int_equal(triage_delays(nodes, N, 100).impairment, IMPAIRMENT_SLOW_PROCESSOR);
+}
+
 static void a_busy_disk_is_not_slow(void **state)
 {
     struct triage_node nodes[] = { { .id = 1, .vitals = { .disk_ms = 400, .written_kb = 1000 } },
@@ -335,6 +424,9 @@ int main(void)
         cmocka_unit_test(a_former_leader_stays_in_sync_until_it_knows_its_successor),
         cmocka_unit_test(no_isr_falls_below_its_minimum),
         cmocka_unit_test(slowness_leaves_two_replicas),
+        cmocka_unit_test(a_slow_node_is_not_set_aside_beside_another_fault),
+        cmocka_unit_test(a_saturated_node_returns_to_the_isrs_without_its_leaderships),
+        cmocka_unit_test(a_slow_member_spares_a_full_node),
         cmocka_unit_test(a_second_slow_node_replaces_the_first),
         cmocka_unit_test(a_delay_that_follows_the_leadership_moves_it_only_once),
         cmocka_unit_test(a_reassignment_does_not_spare_a_slow_node),
@@ -344,6 +436,7 @@ int main(void)
         cmocka_unit_test(nothing_moves_below_the_level),
         cmocka_unit_test(each_relapse_doubles_the_probation),
         cmocka_unit_test(a_culprit_is_far_slower_than_all_other_nodes),
+        cmocka_unit_test(a_short_stall_hides_no_broken_link),
         cmocka_unit_test(a_busy_disk_is_not_slow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

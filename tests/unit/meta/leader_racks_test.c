@@ -62,8 +62,8 @@ static int32_t settle(bool balances)
     unsigned n = 0;
     do {
         assert_true(n++ < 20);
-        t.c.moves = true;
-        t.c.balance_due = balances;
+        t.c.moves.scan = SCAN_DUE;
+        t.c.balance.is_due = balances;
         decision_release(&t.d);
         decision_init(&t.d, &t.arena, &(struct command_id){ .node = -1 }, 0);
         controller_decide_duty(&t.c, &t.d);
@@ -114,7 +114,7 @@ static void the_preferred_leader_follows_the_settings_and_the_racks(void **state
     (void)state;
     begin_at(LEVEL_OF_TEAMS);
     set(IMAGE_BROKER, "", LEADER_RACKS_CONFIG, "c");
-    assert_true(t.c.balance_soon);
+    assert_true(t.c.balance.is_wanted);
     assert_preferred(3);
     prefer("");
     assert_preferred(1);
@@ -211,7 +211,7 @@ static void new_partitions_are_led_evenly_from_the_leader_racks(void **state)
     assert_int_equal(image_leader_count(t.image, 6), 6);
     assert_int_equal(image_replica_count(t.image, 4), 0);
     assert_int_equal(create("manual", "c", &manual), KAFKA_NONE);
-    assert_true(t.c.balance_soon);
+    assert_true(t.c.balance.is_wanted);
     settle(true);
     assert_int_equal(partition_of(t.image, "manual", 0)->leader, 3);
     set(IMAGE_BROKER, "", LEADER_RACKS_CONFIG, "a+b");

@@ -36,7 +36,7 @@ static size_t do_duties(struct decide_case *t)
 {
     const struct command_id id = { .node = -1 };
     size_t begun = 0;
-    t->c.moves = true;
+    t->c.moves.scan = SCAN_DUE;
     for (unsigned n = 0; n < 1000; n++) {
         decision_release(&t->d);
         decision_init(&t->d, &t->arena, &id, 0);
@@ -213,7 +213,7 @@ static void a_resting_broker_leads_nothing_and_gets_nothing(void **state)
     do_duties(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 2);
     assert_int_equal(partition_of(t.image, "alone", 0)->leader, 1);
-    t.c.balance_due = true;
+    t.c.balance.is_due = true;
     assert_int_equal(do_duties(&t), 0);
     struct meta_create_topics_request_topic topic = { .name = text_of("new"),
                                                       .partitions = 6,
@@ -225,7 +225,7 @@ static void a_resting_broker_leads_nothing_and_gets_nothing(void **state)
         assert_false(image_has(p->replicas, p->n_replicas, 1));
     }
     set_duty(&t, 1, "active");
-    t.c.balance_due = true;
+    t.c.balance.is_due = true;
     do_duties(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 1);
     end(&t);
@@ -376,16 +376,16 @@ static void three_brokers_stay_free_to_vote(void **state)
 
 static void set_overdue(struct decide_case *t, const int32_t *ids, size_t n)
 {
-    t->c.overdue = mem_realloc_array(t->c.overdue, n, sizeof *ids);
+    t->c.moves.overdue = mem_realloc_array(t->c.moves.overdue, n, sizeof *ids);
     if (n > 0) {
-        memcpy(t->c.overdue, ids, n * sizeof *ids);
+        memcpy(t->c.moves.overdue, ids, n * sizeof *ids);
     }
-    t->c.n_overdue = n;
+    t->c.moves.n_overdue = n;
 }
 
 static void end_absences(struct decide_case *t)
 {
-    free(t->c.overdue);
+    free(t->c.moves.overdue);
     end(t);
 }
 
@@ -622,7 +622,7 @@ static void each_partition(struct any_cluster *a, visitor *visit)
 static bool is_to_leave(const struct decide_case *t, int32_t broker)
 {
     return broker_duty(t->image, broker) == DUTY_DRAINING ||
-           image_has(t->c.overdue, (unsigned)t->c.n_overdue, broker);
+           image_has(t->c.moves.overdue, (unsigned)t->c.moves.n_overdue, broker);
 }
 
 static bool can_take(const struct decide_case *t, int32_t broker)

@@ -62,7 +62,7 @@ static void raise_level(struct decide_case *t)
 static void do_duties(struct decide_case *t)
 {
     const struct command_id id = { .node = -1 };
-    t->c.moves = true;
+    t->c.moves.scan = SCAN_DUE;
     do {
         decision_release(&t->d);
         decision_init(&t->d, &t->arena, &id, 0);
@@ -86,7 +86,7 @@ static void a_leader_goes_when_it_knows_its_successor(void **state)
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 3);
     assert_moves(&t, "3 1 2", "2 1 3", "3", "2");
     do_duties(&t);
-    assert_true(t.c.hands_over);
+    assert_int_equal(t.c.moves.scan, SCAN_WAITS);
     assert_moves(&t, "3 1 2", "2 1 3", "3", "2");
     t.c.nodes[1].applied = image_index(t.image);
     do_duties(&t);
@@ -104,7 +104,7 @@ static void a_cancelled_leader_goes_when_it_knows_its_successor(void **state)
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
     assert_int_equal(move_to(&t, (int32_t[]){ 3, 4 }, 2, false), KAFKA_NONE);
     sync(&t, (int32_t[]){ 1, 2, 3 }, 3);
-    t.c.balance_due = true;
+    t.c.balance.is_due = true;
     do_duties(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 3);
     t.c.nodes[2].applied = image_index(t.image);

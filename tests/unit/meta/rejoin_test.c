@@ -348,6 +348,44 @@ static void a_node_is_known_by_its_place(void **state)
     end(&t);
 }
 
+static void a_node_with_a_random_port_is_known_by_its_address_for_clients(void **state)
+{
+    enum difference { NOTHING, NODE_HOST, CLIENT_HOST, CLIENT_PORT, PATH, SETTING, LIFE, CASES };
+    (void)state;
+    for (enum difference other = 0; other < CASES; other++) {
+        struct decide_case t;
+        begin_three(&t);
+        struct image_broker *b = (struct image_broker *)(uintptr_t)image_broker(t.image, 3);
+        b->node_host = mem_strdup("three.example");
+        b->node_port = 40000;
+        if (other != LIFE) {
+            end_broker(&t, 3);
+        }
+        const struct image_endpoint *client = &image_broker(t.image, 3)->endpoints[0];
+        const struct meta_admit_node_request request = {
+            .directory = { { 1, 200 } },
+            .node_id = -1,
+            .path = text_of(other == PATH ? "/srv/other" : "/srv/data"),
+            .mount = text_of("/srv"),
+            .node_host = text_of(other == NODE_HOST ? "four.example" : "three.example"),
+            .node_port = 40001,
+            .client_host = text_of(other == SETTING       ? NULL
+                                   : other == CLIENT_HOST ? "four.example"
+                                                          : client->host),
+            .client_port = (uint16_t)(client->port + (other == CLIENT_PORT)),
+        };
+        decide_and_apply(&t, META_ADMIT_NODE, &request);
+        const struct meta_admit_node_response *r = t.response;
+        if (other == LIFE) {
+            expect_refused(r, KAFKA_DUPLICATE_BROKER_REGISTRATION, "to clients, as this node does");
+        } else {
+            assert_int_equal(r->error, KAFKA_NONE);
+            assert_int_equal(r->node_id, other == NOTHING ? 3 : 4);
+        }
+        end(&t);
+    }
+}
+
 /* Machines with one host name, for example: its id has nothing to do with it. */
 static void a_node_with_the_address_of_another_hears_of_that(void **state)
 {
@@ -420,6 +458,7 @@ int main(void)
         cmocka_unit_test(the_last_of_two_lost_disks_is_the_only_copy),
         cmocka_unit_test(consent_does_not_cover_a_loss_that_arose_later),
         cmocka_unit_test(a_node_is_known_by_its_place),
+        cmocka_unit_test(a_node_with_a_random_port_is_known_by_its_address_for_clients),
         cmocka_unit_test(a_node_with_the_address_of_another_hears_of_that),
         cmocka_unit_test(below_the_level_ids_are_not_given_back),
     };

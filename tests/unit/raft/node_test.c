@@ -547,13 +547,14 @@ static void a_paused_leader_reads_its_sockets_before_it_resigns(void **state)
     for (unsigned i = 0; i < 5; i++) {
         b.now_ms += 500;
         assert_int_equal(raft_node_tick(b.node, b.now_ms), 0);
-        acknowledge(&b, 1, last); /* it was in the socket */
+        acknowledge(&b, 1, last); /* they were in the sockets */
+        acknowledge(&b, 3, last);
         assert_int_equal(raft_node_tick(b.node, ++b.now_ms), 0);
         assert_true(b.role.leads);
         forget_sent(&b);
     }
     tick_after(&b, 500);
-    assert_false(b.role.leads); /* there was nothing in it */
+    assert_false(b.role.leads); /* there was nothing in them */
     close_bench(&b);
 }
 

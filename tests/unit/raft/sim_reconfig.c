@@ -70,15 +70,16 @@ static void lose_some_disk(struct sim *sim)
     }
 }
 
-/* What a server without a place in the set does when it hears so from a leader of its own term or a
- * later one. */
+/* What a server without a place in the set does when it hears so from a leader whose committed set
+ * is newer than its own, as in meta_voters_heard(). */
 static void empty_removed(const struct server *leader, const struct raft_member *members, size_t n)
 {
     struct sim *sim = leader->sim;
     for (unsigned i = 1; i <= sim->n_servers; i++) {
         struct server *s = &sim->servers[i];
         if (find_member(members, n, s->id) == n && is_linked(leader, s) &&
-            s->disk.log.first + s->disk.log.n > 1 && s->term <= leader->term) {
+            s->disk.log.first + s->disk.log.n > 1 &&
+            raft_node_members_index(leader->node) > raft_node_members_index(s->node)) {
             renew(s);
             sim->counts->returned++;
         }

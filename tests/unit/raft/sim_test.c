@@ -119,6 +119,7 @@ static void servers_that_are_far_apart_agree(void **state)
     options.spares = 0;
     options.keep_voters = 3;
     options.network_ms_max = 75;
+    options.inflight_max = 64; /* as in the broker; at this distance, 32 do not carry the load */
     struct sim_counts counts = run_seeds(options, 100);
     assert_faults_happened(&counts);
 }

@@ -354,6 +354,12 @@ static void an_unclean_election_truncates_committed_records(void **state)
     end();
 }
 
+static bool node_1_keeps_its_beginning(struct replica_fixture *b)
+{
+    const struct log *log = partition_at(b, 1)->log;
+    return log_has_kept_range(log, 0, 5) || log_local_start(log) > 0;
+}
+
 /* Node 2 was away while the others took their older records back from the bucket. */
 static void records_below_an_unclean_leaders_start_are_kept(void **state)
 {
@@ -374,8 +380,9 @@ static void records_below_an_unclean_leaders_start_are_kept(void **state)
     tell_all(&fx);
     put_records(&fx, 2, 1);
     connect_nodes(&fx);
+    run_until(&fx, node_1_keeps_its_beginning);
+    assert_non_null(strstr(fx.said, "the bucket and the leader lack; a copy is kept in"));
     run_until(&fx, node_1_follows);
-    assert_non_null(strstr(fx.said, "lacks older records; its old files are kept in"));
     assert_same_logs(&fx, 1, 2);
     end();
 }

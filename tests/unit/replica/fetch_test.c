@@ -130,7 +130,7 @@ static void a_waiting_fetch_keeps_no_buffer_of_the_store(void **state)
     free(value);
 }
 
-/* A reader has them already, and waits for more. */
+/* The fetch has read the records, but its reply is not written yet. */
 static void aborted_records_are_not_shown_when_they_are_compacted_meanwhile(void **state)
 {
     (void)state;
@@ -145,11 +145,11 @@ static void aborted_records_are_not_shown_when_they_are_compacted_meanwhile(void
         start(0);
         fetch.min_bytes = MIB(1);
         run_until(&fx, has_read);
+        fetch_answer_now(&fetch);
+        run_until(&fx, is_done);
         if (compacted) {
             log_txns_forget(log_txns(p->log), 0, 4);
         }
-        fetch_answer_now(&fetch);
-        run_until(&fx, is_done);
         assert_ptr_equal(fetch_next_result(&fetch), entry);
         assert_int_equal(entry->next, compacted ? 0 : 4);
         assert_int_equal(entry->batches.len > 0, !compacted);
@@ -327,6 +327,71 @@ static void a_high_watermark_inside_a_batch_on_the_disk_is_read_once(void **stat
     end();
 }
 
+static bool has_replied_or_waits(struct replica_fixture *b)
+{
+    return done || (is_idle(b) && list_empty(&fetch.look.link));
+}
+
+static bool follower_has_caught_up(struct replica_fixture *b)
+{
+    return partition_at(b, 2)->high_watermark == log_end(partition_at(b, 1)->log);
+}
+
+/* Whole batches stay below min_bytes in each case. */
+static void a_fetch_that_leaves_records_behind_does_not_wait(void **state)
+{
+    enum { VALUE = 10000, BATCH = VALUE + 72, LOTS = 1 << 20 };
+    static const struct {
+        uint32_t min_bytes, partition_max_bytes, max_bytes;
+        int64_t n_batches; /* of the response */
+    } CASES[] = {
+        { 25000, 25000, LOTS, 2 },    { 25000, LOTS, 25000, 2 }, { 12000, 20000, LOTS, 1 },
+        { LOTS, 2 * BATCH, LOTS, 2 }, { LOTS, 25000, LOTS, 2 },  { 15000, 100, LOTS, 1 },
+    };
+    (void)state;
+    begin(2);
+    connect_nodes(&fx);
+    struct log *log = partition_at(&fx, 1)->log;
+    while (log_memory_start(log) < 4) {
+        put_batch(&fx, 1, 1, VALUE);
+        partition_appended(partition_at(&fx, 1));
+        run_until(&fx, follower_has_caught_up);
+    }
+    const int64_t offsets[] = { 0, log_memory_start(log) - 1, log_end(log) - 3 };
+    assert_true(offsets[2] >= log_memory_start(log));
+    for (int32_t leader = 1; leader <= 2; leader++) {
+        if (leader == 2) { /* node 1 serves as a follower */
+            change(&fx, 2, "12");
+            tell(&fx, 1);
+        }
+        for (size_t i = 0; i < countof(CASES) * countof(offsets) * 2; i++) {
+            size_t k = i % countof(CASES);
+            entry->max_bytes = CASES[k].partition_max_bytes;
+            start(offsets[i / countof(CASES) / 2]);
+            fetch.min_bytes = CASES[k].min_bytes;
+            fetch.max_bytes = CASES[k].max_bytes;
+            fetch.committed = i / countof(CASES) % 2;
+            fetch.any_replica = true;
+            run_until(&fx, has_replied_or_waits);
+            assert_true(done);
+            assert_int_equal(entry->batches.len, CASES[k].n_batches * BATCH);
+            finish();
+        }
+    }
+
+    /* The last records leave nothing behind, even if they fill the partition's limit. */
+    entry->max_bytes = 2 * BATCH;
+    start(log_end(log) - 2);
+    fetch.min_bytes = LOTS;
+    fetch.any_replica = true;
+    run_until(&fx, has_replied_or_waits);
+    assert_false(done);
+    fetch_answer_now(&fetch);
+    run_until(&fx, is_done);
+    finish();
+    end();
+}
+
 static struct response_claim own, other;
 
 /* Another client holds `held` of 8 MiB. */
@@ -377,6 +442,17 @@ static void a_few_new_records_do_not_wait_for_memory(void **state)
     run_until(&fx, is_done);
     assert_int_equal(entry->next, 3);
     assert_int_equal(own.memory->waits_total, 0);
+    end_with_claims();
+}
+
+static void a_small_part_of_the_new_records_does_not_wait(void **state)
+{
+    (void)state;
+    begin_with_claims(40, RESPONSE_SMALL / 10, MIB(8));
+    fetch.min_bytes = MIB(1);
+    run_until(&fx, has_replied_or_waits);
+    assert_true(done);
+    assert_in_range(fetch.bytes, 1, RESPONSE_SMALL);
     end_with_claims();
 }
 
@@ -534,6 +610,8 @@ int main(void)
         cmocka_unit_test(a_reader_whose_log_was_replaced_is_told_where),
         cmocka_unit_test(nothing_of_a_topic_is_shown_as_of_one_that_has_its_name_since),
         cmocka_unit_test(a_high_watermark_inside_a_batch_on_the_disk_is_read_once),
+        cmocka_unit_test(a_fetch_that_leaves_records_behind_does_not_wait),
+        cmocka_unit_test(a_small_part_of_the_new_records_does_not_wait),
         cmocka_unit_test(a_reader_gets_little_while_memory_is_scarce),
         cmocka_unit_test(a_few_new_records_do_not_wait_for_memory),
         cmocka_unit_test(a_connection_keeps_its_place_when_its_fetch_times_out),

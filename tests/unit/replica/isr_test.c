@@ -356,6 +356,7 @@ static void a_member_that_lags_counts_until_it_has_left(void **state)
     assert_int_equal(fx.nodes[1].meta.n_asked, 1);
     assert_int_equal(proposal(0)->partition.n_isr, 2);
     assert_int_equal(proposal(0)->members[1].broker, 2);
+    assert_int_equal(proposal(0)->partition.n_informed, 0);
     assert_int_equal(p->high_watermark, 0);
     change(&fx, 1, "12");
     tell(&fx, 1);

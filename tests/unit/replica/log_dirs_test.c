@@ -49,10 +49,44 @@ static void an_eligible_replica_gets_its_log_when_the_directory_returns(void **s
     replica_fixture_release(&fx);
 }
 
+static void answer_report(enum kafka_error error)
+{
+    struct asked asked = fx.nodes[1].meta.directories;
+    fx.nodes[1].meta.directories.done = NULL;
+    assert_non_null(asked.done);
+    asked.done(asked.arg, error, NULL);
+    run_ms(&fx, 1);
+}
+
+/* The controller may act on the report after the disk has recovered. */
+static void a_leader_yields_until_the_report_of_its_hanging_disk_is_settled(void **state)
+{
+    (void)state;
+    replica_fixture_init(&fx, 2);
+    set_level(&fx, LEVEL_OF_DIRECTORIES);
+    add_directory(1);
+    set_offline(1, true);
+    make_topic(&fx, 3, true);
+    run_ms(&fx, 10);
+    const struct partition *p = partition_at(&fx, 1);
+    assert_true(partition_is_sure(p));
+
+    log_dirs_set_hanging(&fx.nodes[1].replicas, 0, true);
+    assert_true(partition_is_yielding(p));
+    answer_report(KAFKA_NONE); /* of the assignment */
+    log_dirs_set_hanging(&fx.nodes[1].replicas, 0, false);
+    answer_report(KAFKA_REQUEST_TIMED_OUT);
+    assert_false(partition_is_sure(p));
+    answer_report(KAFKA_NONE);
+    assert_true(partition_is_sure(p));
+    replica_fixture_release(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_eligible_replica_gets_its_log_when_the_directory_returns),
+        cmocka_unit_test(a_leader_yields_until_the_report_of_its_hanging_disk_is_settled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * (docs/develop/durability.md, rules 5, 8, 10 and 11). */
 #include "replica_fixture.h"
 
+#include <chronik/replica/refusals.h>
 #include <chronik/storage/log.h>
 
 static struct replica_fixture fx;
@@ -118,6 +119,27 @@ static enum kafka_error send_rewound(int32_t node, int64_t producer, int32_t seq
     enum kafka_error error = send_one(node, producer, sequence);
     fx.rewinds = false;
     return error;
+}
+
+/* The Java producer gives up a batch that is too large, bumps its epoch, and renumbers the batches
+ * behind it. The first of them is still in flight under its old numbers. */
+static void an_epoch_bump_does_not_overtake_a_rewind(void **state)
+{
+    struct sent refused;
+    (void)state;
+    begin(false);
+    fx.family = FAMILY_ORDERLY;
+    send_batch(&fx, 1, &refused, -1, 7, 0);
+    assert_int_not_equal(refused.produce.error, KAFKA_NONE);
+    refusals_add(p->replicas, bytes_of("t", 1), 0, &refused.batch); /* as the handler does */
+    sent_release(&refused);
+    assert_int_equal(send_one(1, 7, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    fx.producer_epoch = 2; /* another partition has bumped the epoch too */
+    assert_int_equal(send_one(1, 7, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(send_one(1, 7, 0), KAFKA_NONE);
+    assert_int_equal(send_one(1, 7, 1), KAFKA_NONE);
+    assert_int_equal(end_at(&fx, 1), 2);
+    end();
 }
 
 static void time_does_not_close_a_gap(void **state)
@@ -313,7 +335,7 @@ static void a_node_in_doubt_sends_producers_elsewhere_that_are_ahead_of_it(void 
     (void)state;
     begin(true);
     send_batch(&fx, 1, &first, -1, 7, 0);
-    fx.nodes[1].replicas.is_handing_over = true;
+    fx.nodes[1].replicas.facts.is_stopping = true;
     fx.rewinds = true;
     send_batch(&fx, 1, &ahead, -1, 7, 5);
     assert_true(ahead.done);
@@ -551,6 +573,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(too_few_replicas_are_refused_before_the_append),
         cmocka_unit_test(a_batch_behind_a_refused_batch_gets_a_retriable_error),
+        cmocka_unit_test(an_epoch_bump_does_not_overtake_a_rewind),
         cmocka_unit_test(however_many_are_refused_no_second_batch_comes_before_the_first),
         cmocka_unit_test(time_does_not_close_a_gap),
         cmocka_unit_test(a_gap_after_an_expired_batch_counts_only_without_compaction),

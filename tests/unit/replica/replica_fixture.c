@@ -32,6 +32,33 @@ bool meta_is_controller(const struct meta *meta)
     return false;
 }
 
+static void note_hidden(struct meta *meta, const struct meta_set_hidden_request *request)
+{
+    const struct meta_set_hidden_request_change *from = &request->changes[0];
+    assert_int_equal(request->n_changes, 1);
+    memcpy(meta->hidden_ends, from->ends, (size_t)from->n_ends * sizeof *from->ends);
+    memcpy(meta->hidden_since_ms, from->since_ms, (size_t)from->n_ends * sizeof *from->since_ms);
+    meta->hidden = (struct command_set_hidden_change){ .topic_id = from->topic_id,
+                                                       .partition = from->partition,
+                                                       .leader_epoch = from->leader_epoch,
+                                                       .version = from->version,
+                                                       .epoch = from->epoch,
+                                                       .released = from->released,
+                                                       .holder = from->holder,
+                                                       .held_ms = from->held_ms,
+                                                       .ends = meta->hidden_ends,
+                                                       .n_ends = from->n_ends,
+                                                       .since_ms = meta->hidden_since_ms,
+                                                       .n_since_ms = from->n_since_ms };
+}
+
+void meta_cancel(struct meta *meta, struct meta_request *request)
+{
+    if (request == (struct meta_request *)&meta->hiding) {
+        meta->hiding.done = NULL;
+    }
+}
+
 struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *request,
                               uint64_t deadline_ns, meta_done *done, void *arg)
 {
@@ -42,7 +69,14 @@ struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, co
         return NULL;
     }
     if (kind == META_UPDATE_DIRECTORIES) {
+        meta->directories = (struct asked){ .done = done, .arg = arg };
         return NULL;
+    }
+    if (kind == META_SET_HIDDEN) {
+        assert_null(meta->hiding.done);
+        note_hidden(meta, request);
+        meta->hiding = (struct asked){ .done = done, .arg = arg };
+        return (struct meta_request *)&meta->hiding;
     }
     assert_int_equal(kind, META_CHANGE_ISR);
     for (int32_t i = 0; i < in->n_partitions; i++) {
@@ -53,6 +87,7 @@ struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, co
         memcpy(asked->members, in->partitions[i].isr,
                (size_t)in->partitions[i].n_isr * sizeof *asked->members);
         asked->partition.isr = asked->members;
+        asked->partition.informed = NULL;
     }
     return NULL;
 }
@@ -553,7 +588,7 @@ static struct buf make_batch(struct replica_fixture *fx, unsigned n, size_t len,
     char *value = mem_zalloc(len < 32 ? 32 : len);
     batch_builder_init(&b);
     b.producer_id = producer;
-    b.producer_epoch = producer >= 0 ? 0 : -1;
+    b.producer_epoch = producer >= 0 ? fx->producer_epoch : -1;
     b.base_sequence = sequence;
     for (unsigned i = 0; i < n; i++) {
         snprintf(value, 32, "%lld", (long long)fx->ids++);

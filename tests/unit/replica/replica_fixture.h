@@ -8,6 +8,7 @@
 #include <chronik/io/timer.h>
 #include <chronik/meta/command.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/hidden.h>
 #include <chronik/meta/meta.h>
 #include <chronik/replica/feed.h>
 #include <chronik/replica/replicas.h>
@@ -29,6 +30,10 @@ struct meta {
     unsigned n_damaged;  /* times that damage was reported */
     struct asked asked[PROPOSALS];
     unsigned n_asked;
+    struct asked directories; /* the callback of the last report of directories */
+    struct asked hiding;      /* the callback of the proposal of hidden records; NULL: none */
+    struct command_set_hidden_change hidden; /* that proposal */
+    int64_t hidden_ends[HIDDEN_STEPS_MAX], hidden_since_ms[HIDDEN_STEPS_MAX];
 };
 
 struct node {
@@ -59,6 +64,7 @@ struct line {
 struct replica_fixture {
     enum client_family family; /* of send_batch(); FAMILY_CUMULATIVE at first */
     bool rewinds;              /* send_batch() marks its batch as a rewind */
+    int16_t producer_epoch;    /* of send_batch() */
     struct loop *loop;
     struct diag diag;
     char *dir;

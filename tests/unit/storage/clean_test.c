@@ -340,6 +340,38 @@ static void a_crash_at_any_time_loses_nothing(void **state)
     fixture_close(fx);
 }
 
+/* The crashes fall between the closing, the replacement and the next append. */
+static void an_overdue_active_segment_is_compacted_without_an_append(void **state)
+{
+    struct fixture *fx = *state;
+    struct log_config overdue = SMALL;
+    overdue.segment_bytes = MIB(1);
+    overdue.max_compaction_lag_ms = 1;
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    fixture_open(fx);
+    for (unsigned i = 0; i < 24; i++) {
+        log_configure(fx->log, &overdue);
+        fx->now_ms = loop_wall_ms(fx->loop) - 1000;
+        for (unsigned k = 0; k < 2 * KEYS; k++) {
+            update(fx, fx->log, (uint64_t)log_end(fx->log));
+        }
+        fixture_run_durable(fx, fx->log);
+        for (unsigned k = 0; i % 4 == 3 ? count_records(fx) > KEYS : k < i / 4; k++) {
+            assert_true(k < 20000);
+            fixture_compact(fx);
+            fixture_run_ms(fx, 1);
+        }
+        if (i % 3 != 0) {
+            fixture_crash(fx);
+            fixture_open(fx);
+        }
+        assert_null(log_damage(fx->log));
+        assert_int_equal(log_end(fx->log), (i + 1) * 2 * KEYS);
+        expect_last(fx, false);
+    }
+    fixture_close(fx);
+}
+
 /* The journal still has the records of the compaction. */
 static void a_log_that_was_moved_away_leaves_the_store_usable(void **state)
 {
@@ -620,6 +652,7 @@ int main(void)
         BOTH_BACKENDS(that_a_tombstone_has_gone_is_known_for_ever),
         BOTH_BACKENDS(a_tombstone_stays_for_a_follower_that_comes_late),
         BOTH_BACKENDS(a_crash_at_any_time_loses_nothing),
+        BOTH_BACKENDS(an_overdue_active_segment_is_compacted_without_an_append),
         BOTH_BACKENDS(a_log_that_was_moved_away_leaves_the_store_usable),
         BOTH_BACKENDS(an_offset_that_has_rotted_is_damage),
         BOTH_BACKENDS(only_what_is_committed_and_old_enough_is_compacted),

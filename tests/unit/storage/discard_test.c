@@ -4,6 +4,8 @@
 
 #include "storage/internal.h"
 
+#include <chronik/wire/batch_compare.h>
+
 static const struct log_config SMALL = {
     .segment_bytes = 3000,
     .segment_ms = INT64_MAX,
@@ -437,6 +439,72 @@ static void a_suffix_has_the_records_that_its_markers_commit(void **state)
     fixture_close(fx);
 }
 
+static void a_range_has_the_markers_of_its_transactions(void **state)
+{
+    struct fixture *fx = *state;
+    struct going going = { .discard.done = has_gone, .fx = fx };
+    size_t n;
+    fill_with_txns(fx, 'c');
+    assert_int_equal(log_keep_range(fx->log, 0, 10, &going.discard), -EINPROGRESS);
+    assert_false(log_has_kept_range(fx->log, 0, 10));
+    fill(fx, 0, 1);
+    fixture_run_done(fx);
+    assert_true(log_has_kept_range(fx->log, 0, 10));
+    assert_false(log_has_kept_range(fx->log, 0, 404)); /* a scan may have found the markers */
+    log_set_high_watermark(fx->log, 404); /* the copy equals the log, but is still needed */
+    stray_dirs_scan(fx->store);
+    fixture_run(fx, strays_are_trimmed);
+    const struct stray_dir *dir = stray_dirs(fx->store, &n);
+    assert_int_equal(n, 1);
+    assert_int_equal(dir->start, 0);
+    assert_in_range(dir->end, 202, 403);
+    fixture_close(fx);
+}
+
+static void expect_batches_until(struct fixture *fx, int64_t end)
+{
+    size_t n;
+    const struct stray_dir *dir = stray_dirs(fx->store, &n);
+    const struct stray_bounds bounds = stray_bounds_of(dir);
+    struct stray_read read = { 0 };
+    int64_t next = dir->start;
+    uint64_t bytes = 0;
+    do {
+        struct batch b;
+        read.position += read.batches.len;
+        buf_clear(&read.batches);
+        assert_int_equal(stray_read_batches(dir->path, &bounds, &read), 0);
+        assert_false(read.has_skipped);
+        for (struct bytes rest = buf_bytes(&read.batches); batches_next(&rest, &b);) {
+            assert_int_equal(b.base_offset, next);
+            next = batch_last_offset(&b) + 1;
+        }
+        bytes += read.batches.len;
+    } while (read.batches.len > 0);
+    buf_release(&read.batches);
+    assert_int_equal(next, end);
+    assert_int_equal(dir->bytes, bytes);
+}
+
+static void a_range_does_not_grow_with_the_active_segment(void **state)
+{
+    struct fixture *fx = *state;
+    struct going going = { .discard.done = has_gone, .fx = fx };
+    fixture_open(fx);
+    fill(fx, 0, 2);
+    assert_int_equal(log_keep_range(fx->log, 0, 10, &going.discard), -EINPROGRESS);
+    fixture_run_done(fx);
+    fill(fx, 10, 3);
+    assert_int_equal(fx->log->n_segments, 1);
+    fixture_close(fx);
+    fixture_open(fx);
+    expect_stray(fx, 0, 10);
+    expect_batches_until(fx, 10);
+    assert_true(log_has_kept_range(fx->log, 0, 10));
+    assert_false(log_has_kept_range(fx->log, 0, 11));
+    fixture_close(fx);
+}
+
 static void a_stray_keeps_a_transaction_that_the_log_has_aborted(void **state)
 {
     struct fixture *fx = *state;
@@ -481,6 +549,8 @@ int main(void)
         BOTH_BACKENDS(a_stray_keeps_what_differs_or_is_not_committed),
         BOTH_BACKENDS(a_stray_without_a_difference_is_removed),
         BOTH_BACKENDS(a_suffix_has_the_records_that_its_markers_commit),
+        BOTH_BACKENDS(a_range_has_the_markers_of_its_transactions),
+        BOTH_BACKENDS(a_range_does_not_grow_with_the_active_segment),
         BOTH_BACKENDS(a_stray_keeps_a_transaction_that_the_log_has_aborted),
         BOTH_BACKENDS(a_trim_leaves_the_disk_reserve_and_is_repeated),
     };

@@ -130,6 +130,26 @@ static void delayed_segments_go_before_their_kept_links(void **state)
     fixture_run(fx, removals_are_done);
     grace_make_room(fx->store, &full);
     assert_non_null(fx->store->strays.grace.job);
+    assert_false(store_room_is_settled(fx->store)); /* a scan may miss what the job has not freed */
+    fixture_close(fx);
+}
+
+static void discarded(struct discard *discard, int error)
+{
+    (void)discard;
+    assert_int_equal(error, 0);
+}
+
+static void a_range_frees_no_segment_that_its_log_still_uses(void **state)
+{
+    struct fixture *fx = *state;
+    struct policy policy;
+    struct discard discard = { .has_grace = true, .done = discarded };
+    open_with_policy(fx, &policy, 1);
+    struct segment *const *segments = fx->log->segments;
+    assert_int_equal(log_keep_range(fx->log, 0, segments[1]->base + 5, &discard), -EINPROGRESS);
+    assert_int_equal(only_stray(fx)->bytes, segments[0]->bytes + segments[1]->bytes);
+    assert_int_equal(grace_bytes(fx->store), segments[0]->bytes);
     fixture_close(fx);
 }
 
@@ -156,6 +176,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(records_that_are_kept_again_count_once),
         BOTH_BACKENDS(delayed_segments_go_before_their_kept_links),
+        BOTH_BACKENDS(a_range_frees_no_segment_that_its_log_still_uses),
         BOTH_BACKENDS(a_held_log_stays_on_a_full_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -154,6 +154,26 @@ static bool is_writable(struct fixture *fx)
     return store_writable(fx->store) == 0;
 }
 
+/* The checkpoint begins before the new start is durable, and then covers its journal record. */
+static void files_that_are_dropped_during_a_checkpoint_go_at_the_next_start(void **state)
+{
+    struct fixture *fx = *state;
+    fixture_open(fx);
+    fill(fx, 0, 40);
+    fixture_close(fx);
+    fixture_open(fx);
+    drop_later(fx, AN_HOUR_MS);
+    unsigned files = files_in(fx, "t-0");
+    fixture_run(fx, checkpoint_is_over);
+    assert_int_equal(log_move_start(fx->log, 120, NULL, NULL), 0);
+    checkpoint_start(fx->store);
+    fixture_run(fx, checkpoint_is_over);
+    fixture_crash(fx);
+    fixture_open(fx);
+    fixture_close(fx);
+    assert_true(files_in(fx, "t-0") < files);
+}
+
 static void dropped_files_go_when_the_disk_is_full(void **state)
 {
     struct fixture *fx = *state;
@@ -338,6 +358,7 @@ int main(void)
         BOTH_BACKENDS(a_followers_log_may_begin_inside_a_batch),
         BOTH_BACKENDS(dropped_files_stay_for_their_delay),
         BOTH_BACKENDS(dropped_files_go_at_the_next_start),
+        BOTH_BACKENDS(files_that_are_dropped_during_a_checkpoint_go_at_the_next_start),
         BOTH_BACKENDS(dropped_files_go_when_the_disk_is_full),
         BOTH_BACKENDS(a_deleted_log_goes_with_its_files),
         BOTH_BACKENDS(a_topic_may_be_made_again_under_its_name),

@@ -118,11 +118,55 @@ static void a_start_that_cannot_begin_a_chunk_leaves_no_damage(void **state)
     fixture_close(fx);
 }
 
+static bool journal_has_a_spare(struct fixture *fx)
+{
+    return journal_stats(fx->store->journal)->chunks == 3;
+}
+
+static bool first_chunk_is_gone(struct fixture *fx)
+{
+    return journal_growth(fx->store->journal) == fx->config.journal_bytes_max / 2;
+}
+
+/* Asks as a client of DescribeStrays does. */
+static bool room_is_settled(struct fixture *fx)
+{
+    store_room_without_grace(fx->store);
+    return store_room_is_settled(fx->store);
+}
+
+/* The journal may grow by the size of that chunk again, and the disk has that much more space. */
+static void the_removal_of_the_first_chunk_takes_no_room(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.checkpoint_idle_ns = fx->config.checkpoint_max_ns = 3600 * NS_PER_S;
+    journal = NULL;
+    set_available(GIB(1) / 2);
+    fixture_open(fx);
+    journal = fx->store->journal;
+    for (unsigned i = 0; i < 30; i++) {
+        assert_int_equal(fixture_append(fx, fx->log, i, 1, 50000), 0);
+        fixture_run_durable(fx, fx->log);
+    }
+    fixture_run(fx, journal_has_a_spare);
+    set_available(MIB(100));
+    room_return(fx->store, 0);
+    fixture_run(fx, is_measured);
+    fixture_run(fx, room_is_settled);
+    checkpoint_request(fx->store);
+    fixture_run(fx, first_chunk_is_gone);
+    fixture_run(fx, room_is_settled);
+    assert_int_equal(store_room_without_grace(fx->store), MIB(100));
+    journal = NULL;
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(a_start_that_cannot_begin_a_chunk_leaves_no_damage),
         BOTH_BACKENDS(appends_stop_before_the_reserve_is_touched),
+        BOTH_BACKENDS(the_removal_of_the_first_chunk_takes_no_room),
         BOTH_BACKENDS(a_stop_is_clean_while_the_reserve_is_touched),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -184,9 +184,11 @@ static void a_lost_or_damaged_file_is_built_again(void **state)
         fixture_open(fx);
         assert_true(knows(fx, 17)); /* there are no transactions */
         assert_false(knows(fx, 0));
-        assert_int_equal(log_last_stable_offset(fx->log, 20), 0);
-        fixture_run(fx, is_sure);
+        assert_true(log_txn_index_was_rejected(fx->log));
+        assert_int_equal(log_decided_end(fx->log, 20), 0);
         assert_int_equal(log_last_stable_offset(fx->log, 20), 20);
+        fixture_run(fx, is_sure);
+        assert_int_equal(log_decided_end(fx->log, 20), 20);
         assert_true(knows(fx, 0));
         expect_interleaved(fx->log);
         fixture_close(fx);
@@ -219,7 +221,8 @@ static void nothing_is_known_of_a_damaged_log(void **state)
     assert_false(knows(fx, 0));
     fixture_run(fx, is_damaged);
     assert_false(knows(fx, 0));
-    assert_int_equal(log_last_stable_offset(fx->log, 20), 0);
+    assert_int_equal(log_decided_end(fx->log, 20), 0);
+    assert_int_equal(log_last_stable_offset(fx->log, 20), 20);
     fixture_close(fx);
 }
 

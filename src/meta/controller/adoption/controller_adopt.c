@@ -43,7 +43,7 @@ bool adoption_misses(const struct image_broker *broker)
 
 const struct image_broker *controller_awaited_broker(const struct controller *c)
 {
-    bool waits = c->is_recovered && !c->has_elected_unclean;
+    bool waits = c->adoption.is_recovered && !c->adoption.has_elected_unclean;
     for (size_t i = 0; waits && i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
         if (has_unknown_directory(b)) {
@@ -57,9 +57,9 @@ const struct image_broker *controller_awaited_broker(const struct controller *c)
  * directories that are online. */
 static bool has_reported_all(const struct controller *c, const struct image_broker *b)
 {
-    for (size_t i = 0; i < c->n_reports; i++) {
-        if (c->reports[i].node == b->id &&
-            image_directory(b, &c->reports[i].request->directory) != NULL) {
+    for (size_t i = 0; i < c->adoption.n_reports; i++) {
+        if (c->adoption.reports[i].node == b->id &&
+            image_directory(b, &c->adoption.reports[i].request->directory) != NULL) {
             return true;
         }
     }
@@ -76,13 +76,14 @@ bool controller_has_report_of(const struct controller *c, int32_t node)
  * have. */
 static bool has_unknown_topics(const struct controller *c)
 {
-    for (size_t i = 0; i < c->n_reports; i++) {
-        if (c->reports[i].request->n_topics > 0 || c->reports[i].request->kafka != NULL) {
+    for (size_t i = 0; i < c->adoption.n_reports; i++) {
+        if (c->adoption.reports[i].request->n_topics > 0 ||
+            c->adoption.reports[i].request->kafka != NULL) {
             return true;
         }
     }
-    for (size_t i = 0; i < c->n_registrants; i++) {
-        if (c->registrants[i].cluster_id[0] != '\0') {
+    for (size_t i = 0; i < c->formation.n_registrants; i++) {
+        if (c->formation.registrants[i].cluster_id[0] != '\0') {
             return true;
         }
     }
@@ -91,8 +92,8 @@ static bool has_unknown_topics(const struct controller *c)
 
 static bool has_asked_to_register(const struct controller *c, int32_t node)
 {
-    for (size_t i = 0; i < c->n_registrants; i++) {
-        if (c->registrants[i].node == node) {
+    for (size_t i = 0; i < c->formation.n_registrants; i++) {
+        if (c->formation.registrants[i].node == node) {
             return true;
         }
     }
@@ -123,15 +124,15 @@ static bool first_adoption_lacks_report(const struct controller *c)
         }
         lacks |= !has_reported_all(c, b);
     }
-    return lacks && !c->is_recovered && image_topic_count(c->image) == 0;
+    return lacks && !c->adoption.is_recovered && image_topic_count(c->image) == 0;
 }
 
 static bool may_adopt(const struct controller *c)
 {
-    if (kafka_brokers_are_awaited(&c->kafka)) {
+    if (kafka_brokers_are_awaited(&c->adoption.kafka)) {
         return false;
     }
-    if (c->kafka.image != NULL) {
+    if (c->adoption.kafka.image != NULL) {
         return true;
     }
     bool found = has_unknown_topics(c);
@@ -147,7 +148,7 @@ static bool may_adopt(const struct controller *c)
         }
         if (b != NULL && has_reported_all(c, b)) {
             n_reported++;
-        } else if (node_set_has(&c->kafka.given_up, node->id)) {
+        } else if (node_set_has(&c->adoption.kafka.given_up, node->id)) {
             continue;
         } else if (found || (b == NULL ? has_asked_to_register(c, node->id)
                                        : !controller_broker_is_gone(c, b))) {
@@ -247,10 +248,11 @@ static void note_reported_replicas(struct adoption *a, const struct controller_r
     for (int32_t k = 0; k < topic->n_logs; k++) {
         const struct meta_report_directory_request_log *log = &topic->logs[k];
         if (log->partition < 0 || log->partition >= a->n_partitions ||
-            a->n_reported[log->partition] == a->c->n_reports) {
+            a->n_reported[log->partition] == a->c->adoption.n_reports) {
             continue;
         }
-        size_t at = (size_t)log->partition * a->c->n_reports + a->n_reported[log->partition]++;
+        size_t at =
+            (size_t)log->partition * a->c->adoption.n_reports + a->n_reported[log->partition]++;
         a->reported[at] = (struct reported_replica){ .node = report->node,
                                                      .last_epoch = log->last_epoch,
                                                      .end_offset = log->end_offset,
@@ -264,10 +266,10 @@ static void gather_reported_replicas(struct adoption *a, const struct uuid *topi
 {
     const struct controller *c = a->c;
     const struct meta_report_directory_request_topic **found =
-        arena_zalloc_array(a->d->arena, c->n_reports, sizeof *found);
+        arena_zalloc_array(a->d->arena, c->adoption.n_reports, sizeof *found);
     a->n_partitions = n_known > 0 ? n_known : 1;
-    for (size_t i = 0; i < c->n_reports; i++) {
-        found[i] = find_reported(c->reports[i].request, topic_id, hint);
+    for (size_t i = 0; i < c->adoption.n_reports; i++) {
+        found[i] = find_reported(c->adoption.reports[i].request, topic_id, hint);
         if (found[i] != NULL && n_known == 0) {
             int64_t n_before = min_i64(found[i]->partition_count, IMAGE_PARTITIONS_MAX);
             a->n_partitions = (int32_t)max_i64(a->n_partitions, n_before);
@@ -280,11 +282,11 @@ static void gather_reported_replicas(struct adoption *a, const struct uuid *topi
         }
     }
     size_t n = (size_t)a->n_partitions;
-    a->reported = arena_zalloc_array(a->d->arena, n * c->n_reports, sizeof *a->reported);
+    a->reported = arena_zalloc_array(a->d->arena, n * c->adoption.n_reports, sizeof *a->reported);
     a->n_reported = arena_zalloc_array(a->d->arena, n, sizeof *a->n_reported);
-    for (size_t i = 0; i < c->n_reports; i++) {
+    for (size_t i = 0; i < c->adoption.n_reports; i++) {
         if (found[i] != NULL) {
-            note_reported_replicas(a, &c->reports[i], found[i]);
+            note_reported_replicas(a, &c->adoption.reports[i], found[i]);
         }
     }
 }
@@ -313,7 +315,7 @@ static const struct reported_replica *best_of(const struct reported_replica *rep
 static unsigned known_replicas(struct adoption *a, const struct image_partition *known,
                                int32_t *ids)
 {
-    const struct node_set *holders = &a->c->kafka.holders;
+    const struct node_set *holders = &a->c->adoption.kafka.holders;
     unsigned n = 0, n_wanted = 0;
     for (unsigned i = 0; known != NULL && i < known->n_replicas; i++) {
         int32_t id = known->replicas[i];
@@ -339,7 +341,7 @@ static unsigned known_replicas(struct adoption *a, const struct image_partition 
 static bool adoption_may_start_empty(const struct adoption *a, const struct image_partition *known)
 {
     for (unsigned i = 0; known != NULL && i < known->n_replicas; i++) {
-        if (!node_set_has(&a->c->kafka.given_up, known->replicas[i])) {
+        if (!node_set_has(&a->c->adoption.kafka.given_up, known->replicas[i])) {
             return false;
         }
     }
@@ -374,7 +376,8 @@ adopted_partition(struct adoption *a, int32_t index, const struct image_partitio
                   int32_t fallback_node)
 {
     struct arena *arena = a->d->arena;
-    const struct reported_replica *reported = &a->reported[(size_t)index * a->c->n_reports];
+    const struct reported_replica *reported =
+        &a->reported[(size_t)index * a->c->adoption.n_reports];
     unsigned n_reported = a->n_reported[index];
     const struct reported_replica *highest = best_of(reported, n_reported, NULL, 0);
     const struct reported_replica *leader = find_leader(reported, n_reported, known);
@@ -559,7 +562,7 @@ static void cordon_kafka_controllers(struct adoption *a)
     };
     for (size_t i = 0; i < c->n_nodes; i++) {
         int32_t id = c->nodes[i].id;
-        if (c->nodes[i].votes && !node_set_has(&c->kafka.holders, id)) {
+        if (c->nodes[i].votes && !node_set_has(&c->adoption.kafka.holders, id)) {
             const struct command_change_configs command = {
                 .type = IMAGE_BROKER,
                 .name = arena_printf(a->d->arena, "%d", (int)id),
@@ -600,7 +603,8 @@ static void adopt(struct adoption *a, int item, int32_t hint,
 static void add_replicas(struct adoption *a, const struct image_topic *now, int32_t partition)
 {
     const struct image_partition *p = &now->partitions[partition];
-    const struct reported_replica *reported = &a->reported[(size_t)partition * a->c->n_reports];
+    const struct reported_replica *reported =
+        &a->reported[(size_t)partition * a->c->adoption.n_reports];
     int32_t replicas[IMAGE_REPLICAS_MAX], eligible[IMAGE_REPLICAS_MAX];
     unsigned n = p->n_replicas, n_eligible = p->n_elr;
     memcpy(replicas, p->replicas, n * sizeof *replicas);
@@ -712,8 +716,9 @@ static void adopt_topics_without_logs(struct adoption *a)
 static void adopt_reported_topics(struct adoption *a, report_request *own,
                                   struct meta_report_directory_response *r)
 {
-    size_t n = a->c->n_reports;
-    struct controller_report *reports = arena_dup(a->d->arena, a->c->reports, n * sizeof *reports);
+    size_t n = a->c->adoption.n_reports;
+    struct controller_report *reports =
+        arena_dup(a->d->arena, a->c->adoption.reports, n * sizeof *reports);
     if (n > 1) {
         qsort(reports, n, sizeof *reports, report_compare_newest_first);
     }
@@ -742,8 +747,8 @@ static void skip_producer_ids(struct adoption *a)
 {
     int64_t next = image_next_producer_id(a->c->image), highest = -1;
     int64_t wanted = a->kafka != NULL ? image_next_producer_id(a->kafka) : 0;
-    for (size_t i = 0; i < a->c->n_reports; i++) {
-        const report_request *request = a->c->reports[i].request;
+    for (size_t i = 0; i < a->c->adoption.n_reports; i++) {
+        const report_request *request = a->c->adoption.reports[i].request;
         highest = max_i64(highest, request->highest_producer_id);
         highest = max_i64(highest, request->n_topics > 0 ? 0 : -1);
     }
@@ -765,7 +770,7 @@ static void adoption_decide(struct controller *c, struct decision *d, report_req
 {
     struct adoption a = { .c = c,
                           .d = d,
-                          .kafka = c->kafka.image,
+                          .kafka = c->adoption.kafka.image,
                           .made = image_new(),
                           .undecided = more_reports_expected(c) };
     r->topics = arena_zalloc_array(d->arena, (size_t)request->n_topics, sizeof *r->topics);
@@ -783,7 +788,7 @@ static void adoption_decide(struct controller *c, struct decision *d, report_req
         decision_add(d, COMMAND_CHANGE_PARTITIONS, -1, &command);
     }
     free(a.changes);
-    kafka_brokers_finish(&c->kafka);
+    kafka_brokers_finish(&c->adoption.kafka);
     image_free(a.made);
 }
 
@@ -814,7 +819,7 @@ enum decide_result decide_report_directory(struct controller *c, const void *in,
     }
     kafka_brokers_update(c);
     bool waits = !may_adopt(c);
-    c->awaits_reports = waits && has_unknown_topics(c);
+    c->adoption.awaits_reports = waits && has_unknown_topics(c);
     if (waits || report_needs_absent_broker(c->image, b->id, directory, request)) {
         return DECIDE_LATER;
     }
@@ -829,6 +834,6 @@ enum decide_result decide_report_directory(struct controller *c, const void *in,
     }
     command.directory = request->directory;
     decision_add(d, COMMAND_SETTLE_DIRECTORY, (int)d->n_items - 1, &command);
-    c->election_due = true; /* undecided partitions may have waited for this report */
+    controller_want_election(c); /* undecided partitions may have waited for this report */
     return DECIDE_DONE;
 }

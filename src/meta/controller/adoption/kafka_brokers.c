@@ -82,10 +82,10 @@ static void kafka_logs_add(struct map *all, const struct image *kafka, int32_t n
 static void kafka_logs_init(struct map *all, const struct controller *c)
 {
     map_init(all);
-    for (size_t i = 0; c->kafka.image != NULL && i < c->n_reports; i++) {
-        const struct controller_report *report = &c->reports[i];
+    for (size_t i = 0; c->adoption.kafka.image != NULL && i < c->adoption.n_reports; i++) {
+        const struct controller_report *report = &c->adoption.reports[i];
         for (int32_t t = 0; t < report->request->n_topics; t++) {
-            kafka_logs_add(all, c->kafka.image, report->node, &report->request->topics[t]);
+            kafka_logs_add(all, c->adoption.kafka.image, report->node, &report->request->topics[t]);
         }
     }
 }
@@ -105,10 +105,10 @@ static void kafka_logs_release(struct map *all)
  * change, so the decoded copy is kept. */
 static void kafka_brokers_decode_newest(struct controller *c)
 {
-    struct kafka_brokers *kafka = &c->kafka;
+    struct kafka_brokers *kafka = &c->adoption.kafka;
     const struct meta_report_directory_request_kafka *best = NULL;
-    for (size_t i = 0; i < c->n_reports; i++) {
-        const struct meta_report_directory_request_kafka *k = c->reports[i].request->kafka;
+    for (size_t i = 0; i < c->adoption.n_reports; i++) {
+        const struct meta_report_directory_request_kafka *k = c->adoption.reports[i].request->kafka;
         if (k != NULL && (best == NULL || k->epoch > best->epoch ||
                           (k->epoch == best->epoch && k->end_offset > best->end_offset))) {
             best = k;
@@ -135,7 +135,7 @@ static bool kafka_report_needs_metadata(const struct controller *c,
 {
     for (int32_t t = 0; report->request->used_kraft && t < report->request->n_topics; t++) {
         if (image_topic(c->image, report->request->topics[t].name) == NULL) {
-            return !node_set_has(&c->kafka.accepted, report->node);
+            return !node_set_has(&c->adoption.kafka.accepted, report->node);
         }
     }
     return false;
@@ -152,9 +152,10 @@ static bool kafka_replica_was_complete(const struct image_partition *p, int32_t 
 static bool kafka_replica_is_awaited(const struct controller *c, const struct image_partition *p,
                                      int32_t id)
 {
-    for (size_t i = 0; i < c->n_reports; i++) {
-        if (c->reports[i].node == id) {
-            return c->reports[i].request->n_topics == 0 || kafka_replica_was_complete(p, id);
+    for (size_t i = 0; i < c->adoption.n_reports; i++) {
+        if (c->adoption.reports[i].node == id) {
+            return c->adoption.reports[i].request->n_topics == 0 ||
+                   kafka_replica_was_complete(p, id);
         }
     }
     return false;
@@ -165,23 +166,23 @@ static void kafka_brokers_add_holders(struct controller *c, const struct image_p
 {
     for (unsigned r = 0; r < p->n_replicas; r++) {
         int32_t id = p->replicas[r];
-        node_set_add(&c->kafka.holders, id);
-        if ((reported >> r & 1) == 0 && !node_set_has(&c->kafka.given_up, id) &&
+        node_set_add(&c->adoption.kafka.holders, id);
+        if ((reported >> r & 1) == 0 && !node_set_has(&c->adoption.kafka.given_up, id) &&
             kafka_replica_is_awaited(c, p, id)) {
-            node_set_add(&c->kafka.missing, id);
+            node_set_add(&c->adoption.kafka.missing, id);
         }
     }
 }
 
 void kafka_brokers_update(struct controller *c)
 {
-    struct kafka_brokers *kafka = &c->kafka;
+    struct kafka_brokers *kafka = &c->adoption.kafka;
     kafka_brokers_decode_newest(c);
     kafka->holders.n = kafka->missing.n = kafka->without_metadata.n = 0;
     if (kafka->image == NULL) {
-        for (size_t i = 0; i < c->n_reports; i++) {
-            if (kafka_report_needs_metadata(c, &c->reports[i])) {
-                node_set_add(&kafka->without_metadata, c->reports[i].node);
+        for (size_t i = 0; i < c->adoption.n_reports; i++) {
+            if (kafka_report_needs_metadata(c, &c->adoption.reports[i])) {
+                node_set_add(&kafka->without_metadata, c->adoption.reports[i].node);
             }
         }
         return;
@@ -243,7 +244,7 @@ static void kafka_brokers_add_loss(const struct image_topic *topic, int32_t part
 
 void kafka_brokers_plan(const struct controller *c, struct text path, struct node_plan *plan)
 {
-    const struct kafka_brokers *kafka = &c->kafka;
+    const struct kafka_brokers *kafka = &c->adoption.kafka;
     struct buf detail = { 0 };
     const struct node_set *named =
         kafka->image != NULL ? &kafka->missing : &kafka->without_metadata;

@@ -37,7 +37,7 @@ static inline bool kafka_brokers_are_awaited(const struct kafka_brokers *kafka)
     return kafka->missing.n > 0 || kafka->without_metadata.n > 0;
 }
 
-/* Brings `c->kafka` up to date with the controller's reports. */
+/* Brings `c->adoption.kafka` up to date with the controller's reports. */
 void kafka_brokers_update(struct controller *c);
 
 /* Frees all state except the operator's consent, which the remaining reports need too. */

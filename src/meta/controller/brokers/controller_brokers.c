@@ -18,8 +18,8 @@
 static const char *cluster_id_of_directories(const struct controller *c)
 {
     const char *id = "";
-    for (size_t i = 0; i < c->n_registrants; i++) {
-        const char *other = c->registrants[i].cluster_id;
+    for (size_t i = 0; i < c->formation.n_registrants; i++) {
+        const char *other = c->formation.registrants[i].cluster_id;
         if (id[0] != '\0' && other[0] != '\0' && strcmp(id, other) != 0) {
             return NULL;
         }
@@ -64,15 +64,16 @@ static bool decide_form_cluster(struct controller *c,
 {
     int32_t node = d->id.node;
     struct controller_registrant *registrant = NULL;
-    for (size_t i = 0; i < c->n_registrants; i++) {
-        if (c->registrants[i].node == node) {
-            registrant = &c->registrants[i];
+    for (size_t i = 0; i < c->formation.n_registrants; i++) {
+        if (c->formation.registrants[i].node == node) {
+            registrant = &c->formation.registrants[i];
         }
     }
     if (registrant == NULL) {
-        c->registrants = mem_grow(c->registrants, &c->registrants_cap, c->n_registrants + 1,
-                                  sizeof *c->registrants);
-        registrant = &c->registrants[c->n_registrants++];
+        c->formation.registrants =
+            mem_grow(c->formation.registrants, &c->formation.registrants_cap,
+                     c->formation.n_registrants + 1, sizeof *c->formation.registrants);
+        registrant = &c->formation.registrants[c->formation.n_registrants++];
         registrant->node = node;
     }
     snprintf(registrant->cluster_id, sizeof registrant->cluster_id, "%.*s",
@@ -87,15 +88,15 @@ static bool decide_form_cluster(struct controller *c,
                     TEXT_ARG(request->cluster_id));
         return false;
     }
-    bool all = c->n_registrants >= c->n_voters;
-    bool majority = c->n_registrants > c->n_voters / 2;
-    if (!all && !(majority && c->voters_timed_out)) {
+    bool all = c->formation.n_registrants >= c->n_voters;
+    bool majority = c->formation.n_registrants > c->n_voters / 2;
+    if (!all && !(majority && c->formation.voters_timed_out)) {
         return false;
     }
     add_first_commands(c, d, found);
     bool restores = false;
-    for (size_t i = 0; i < c->n_registrants; i++) {
-        restores |= c->registrants[i].restores;
+    for (size_t i = 0; i < c->formation.n_registrants; i++) {
+        restores |= c->formation.registrants[i].restores;
     }
     if (restores && d->level >= LEVEL_OF_REMOTE_STORAGE) {
         const struct command_set_restore begin = { .stage = IMAGE_RESTORING };
@@ -219,14 +220,16 @@ static void leave_partitions(struct controller *c,
         node->clean_incarnation = request->incarnation;
     }
     controller_elector(c, d, &e);
-    e.directories = (struct elector_directories){ .broker = b,
-                                                  .fates = directories->fates,
-                                                  .assigns = controller_has_several_directories(
-                                                      c, d, request) };
-    e.accepts_loss = directories->has_consent;
-    e.damaged = damaged_logs(request, d->arena);
-    e.n_damaged = (size_t)request->n_damaged_logs;
-    elector_restart(&e, b->id, e.directories.assigns || !request->damaged);
+    bool assigns = controller_has_several_directories(c, d, request);
+    const struct elector_restart restart = {
+        .broker = b->id,
+        .is_proven = assigns || !request->damaged,
+        .accepts_loss = directories->has_consent,
+        .damaged = damaged_logs(request, d->arena),
+        .n_damaged = (size_t)request->n_damaged_logs,
+        .directories = { b, directories->fates, assigns },
+    };
+    elector_restart(&e, &restart);
     controller_add_changes(c, d, &e);
 }
 
@@ -310,7 +313,9 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
         controller_note_ends(c, b->id, request);
     }
     bool stays = b->fenced == request->fenced && b->stopping == request->stopping;
-    c->stop_due |= stays && b->stopping; /* an unfinished fencing may have set that state */
+    if (stays && b->stopping) { /* an unfinished fencing may have set that state */
+        c->stops = SCAN_DUE;
+    }
     if (decision_is_duplicate(c, d, 0) ||
         (stays && request->n_ends == 0 && request->stamped == 0)) {
         return DECIDE_DONE;
@@ -335,13 +340,15 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
     }
     if (request->stopping && !stays) {
         elector_stop(&e, b->id);
-        c->stop_due |= e.is_partial;
+        c->stops = e.outcome.is_partial ? SCAN_DUE : c->stops;
     } else {
         elector_unfence(&e, b->id);
-        if (request->n_ends > 0 && !e.is_partial) {
+        if (request->n_ends > 0 && !e.outcome.is_partial) {
             elector_drop_outdated(&e);
         }
-        c->election_due |= e.is_partial;
+        if (e.outcome.is_partial) {
+            controller_want_election(c);
+        }
     }
     controller_add_changes(c, d, &e);
     return DECIDE_DONE;

@@ -236,8 +236,7 @@ static bool change_offline(struct controller *c, struct decision *d, const struc
                                                          .n_offline = request->n_offline };
         struct elector e;
         controller_elector(c, d, &e);
-        e.directories = (struct elector_directories){ b, fates, .assigns = true };
-        elector_change_directories(&e);
+        elector_change_directories(&e, &(struct elector_directories){ b, fates, .assigns = true });
         controller_add_changes(c, d, &e);
         decision_add(d, COMMAND_SET_DIRECTORIES, 0, &command);
     }
@@ -271,7 +270,9 @@ enum decide_result decide_update_directories(struct controller *c, const void *i
                            directory, a->is_empty);
         }
     }
-    c->election_due |= e.waits;
+    if (e.outcome.awaits_ends) {
+        controller_want_election(c);
+    }
     decision_add_changes(d, 0, &e);
     return DECIDE_DONE;
 }

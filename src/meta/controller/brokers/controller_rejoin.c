@@ -19,12 +19,24 @@ static bool has_address_of(const struct image_broker *b,
            request->node_port == b->node_port;
 }
 
+/* A node without a configured port for nodes takes any free port if the default is in use. Its
+ * address for clients then tells it from the other nodes of its host. */
+static bool has_client_address_of(const struct image_broker *b,
+                                  const struct meta_admit_node_request *request)
+{
+    return request->client_host.data != NULL && b->node_host != NULL && b->n_endpoints > 0 &&
+           text_is(request->node_host, b->node_host) &&
+           text_is(request->client_host, b->endpoints[0].host) &&
+           request->client_port == b->endpoints[0].port;
+}
+
 int32_t controller_find_by_path(const struct controller *c,
                                 const struct meta_admit_node_request *request)
 {
     for (size_t i = 0; i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
-        for (unsigned k = 0; k < b->n_directories && has_address_of(b, request); k++) {
+        bool is_there = has_address_of(b, request) || has_client_address_of(b, request);
+        for (unsigned k = 0; k < b->n_directories && is_there; k++) {
             if (b->directories[k].path != NULL && text_is(request->path, b->directories[k].path)) {
                 return b->id;
             }
@@ -45,6 +57,11 @@ static bool rejoin_id_is_free(const struct controller *c, const struct image_bro
                     "node %d runs, and says that other nodes reach it at %s:%u, as this one does: "
                     "give each an address of its own (advertised.listeners), or stop that process",
                     (int)b->id, b->node_host, b->node_port);
+    } else if (is_alive && has_client_address_of(b, request)) {
+        REFUSE_ITEM(d, r, KAFKA_DUPLICATE_BROKER_REGISTRATION,
+                    "node %d runs, and advertises %s:%u to clients, as this node does: give each "
+                    "node its own address (advertised.listeners), or stop that process",
+                    (int)b->id, b->endpoints[0].host, b->endpoints[0].port);
     } else if (is_alive) {
         REFUSE_ITEM(d, r, KAFKA_DUPLICATE_BROKER_REGISTRATION,
                     "node %d runs, with another log directory: stop that process, or leave node.id "

@@ -109,10 +109,10 @@ enum decide_result decide_remove_broker(struct controller *c, const void *in, st
     }
     const struct command_remove_broker command = { .id = b->id, .epoch = b->epoch };
     controller_elector(c, d, &e);
-    e.lost = true; /* no election waits for it any more */
-    elector_restart(&e, b->id, false);
+    /* No election waits for the broker any more. */
+    elector_restart(&e, &(struct elector_restart){ .broker = b->id, .is_lost = true });
     controller_add_changes(c, d, &e);
     decision_add(d, COMMAND_REMOVE_BROKER, 0, &command);
-    c->election_due = true;
+    controller_want_election(c);
     return DECIDE_DONE;
 }

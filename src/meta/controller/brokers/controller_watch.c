@@ -19,6 +19,12 @@ static void watch_begin(struct node_watch *w, const struct image_broker *b)
     w->served_epoch = -1;
 }
 
+bool watch_holds_producers_back(const struct controller *c, const struct node_watch *w)
+{
+    return c->now_ns < w->saturated_until_ns && w->suspicion_ms > 0 && w->serves_since_ns != 0 &&
+           w->impairment == IMPAIRMENT_NONE;
+}
+
 /* ---- probation --------------------------------------------------------------------------------*/
 
 static uint64_t watch_probation_ns(const struct controller *c, unsigned n_outages)
@@ -40,6 +46,7 @@ static bool watch_follow_outages(struct controller *c, struct controller_node *n
         w->serves_since_ns = w->well_since_ns = 0;
         return false;
     }
+    w->saturated_until_ns = has_restarted ? 0 : w->saturated_until_ns;
     if (w->serves_since_ns == 0 || has_restarted) {
         w->serves_since_ns = c->now_ns;
         w->well_since_ns = 0;
@@ -50,13 +57,14 @@ static bool watch_follow_outages(struct controller *c, struct controller_node *n
         bool is_clean = has_restarted && uuid_equal(&node->clean_incarnation, &b->incarnation);
         w->n_outages += w->served_epoch >= 0 && !is_clean;
         w->well_since_ns = c->now_ns;
-        c->balance_soon |= w->served_epoch >= 0; /* it may never have left an ISR */
+        c->balance.is_wanted |= w->served_epoch >= 0; /* it may never have left an ISR */
     } else if (c->now_ns > w->well_since_ns + WATCH_FORGIVE_S * NS_PER_S) {
         w->n_outages = 0;
     }
     w->served_epoch = b->epoch;
-    w->is_on_probation =
-        w->well_since_ns != 0 && c->now_ns < w->well_since_ns + watch_probation_ns(c, w->n_outages);
+    w->is_on_probation = c->now_ns < w->saturated_until_ns ||
+                         (w->well_since_ns != 0 &&
+                          c->now_ns < w->well_since_ns + watch_probation_ns(c, w->n_outages));
     return was_on_probation && !w->is_on_probation && w->well_since_ns != 0;
 }
 
@@ -94,7 +102,7 @@ static enum impairment watch_suspect(const struct controller *c, struct controll
                                      struct triage_verdict verdict, uint64_t session_ns)
 {
     struct node_watch *w = &node->watch;
-    uint64_t passed_ms = min_u64(c->now_ns - c->watched_ns, session_ns) / NS_PER_MS;
+    uint64_t passed_ms = min_u64(c->now_ns - c->watch.judged_ns, session_ns) / NS_PER_MS;
     enum impairment before = w->impairment > IMPAIRMENT_FULL_DISK ? w->impairment : IMPAIRMENT_NONE;
     if (verdict.culprit != node->id) {
         w->suspicion_ms -= (uint32_t)min_u64(w->suspicion_ms, passed_ms);
@@ -127,18 +135,63 @@ static bool watch_is_full(const struct controller *c, struct node_watch *w,
     return was_full || c->now_ns >= w->full_since_ns + session_ns;
 }
 
+/* Returns true if the slow node is saturated, or has been so lately. */
+static bool watch_follow_saturation(struct controller *c, struct controller_node *node,
+                                    const struct triage_node *nodes, size_t n)
+{
+    bool is_saturated = c->now_ns < node->watch.saturated_until_ns;
+    for (size_t i = 0; i < n; i++) {
+        const struct vitals *v = &nodes[i].vitals;
+        is_saturated |= v->has_saturated_peer && v->saturated_peer == node->id;
+    }
+    if (is_saturated) {
+        node->watch.saturated_until_ns = c->now_ns + WATCH_EXCUSE_S * NS_PER_S;
+    }
+    return is_saturated;
+}
+
 /* Returns true if the node has become slow in place of another node. The delay then comes from the
  * load that it has inherited, and would follow that load to every node. */
 static bool watch_delay_has_moved(struct controller *c, int32_t id)
 {
-    if (c->slow_ns != 0 && c->slow_node != id &&
-        c->now_ns < c->slow_ns + WATCH_SUCCESSION_S * NS_PER_S) {
-        c->slowness_excused_ns = c->now_ns + WATCH_EXCUSE_S * NS_PER_S;
+    if (c->watch.slow_ns != 0 && c->watch.slow_node != id &&
+        c->now_ns < c->watch.slow_ns + WATCH_SUCCESSION_S * NS_PER_S) {
+        c->watch.excused_ns = c->now_ns + WATCH_EXCUSE_S * NS_PER_S;
         return true;
     }
-    c->slow_node = id;
-    c->slow_ns = c->now_ns;
+    c->watch.slow_node = id;
+    c->watch.slow_ns = c->now_ns;
     return false;
+}
+
+/* Returns true if every other broker serves, and can write. */
+static bool watch_others_are_well(const struct controller *c, int32_t id)
+{
+    for (size_t i = 0; i < image_broker_count(c->image); i++) {
+        int32_t other = image_broker_at(c->image, i)->id;
+        const struct controller_node *node = controller_find_node(c, other);
+        if (other != id && (node == NULL || !broker_usable(c->image, other) ||
+                            !impairment_can_write(node->watch.impairment))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Beside another fault, the cluster needs a slow node more than it needs speed. */
+static void watch_ignore_slowness(struct controller *c, struct triage_verdict verdict)
+{
+    for (struct controller_node *node = c->nodes; node < c->nodes + c->n_nodes; node++) {
+        struct node_watch *w = &node->watch;
+        bool is_slow = impairment_is_slowness(w->impairment);
+        bool is_suspected = w->impairment == IMPAIRMENT_NONE && node->id == verdict.culprit &&
+                            impairment_is_slowness(verdict.impairment);
+        if ((is_slow || is_suspected) && w->serves_since_ns != 0 &&
+            !watch_others_are_well(c, node->id)) {
+            w->impairment = IMPAIRMENT_NONE;
+            w->suspicion_ms = 0;
+        }
+    }
 }
 
 static void watch_judge(struct controller *c, uint64_t session_ns)
@@ -148,14 +201,16 @@ static void watch_judge(struct controller *c, uint64_t session_ns)
     size_t n = watch_gather(c, session_ns, nodes);
     uint32_t slow_ms = (uint32_t)config_number(&layers, SETTING_CHRONIK_SLOW_NODE_MS);
     struct triage_verdict verdict =
-        triage_delays(nodes, n, c->now_ns >= c->slowness_excused_ns ? slow_ms : 0);
+        triage_delays(nodes, n, c->now_ns >= c->watch.excused_ns ? slow_ms : 0);
     bool has_new = false;
     for (size_t i = 0; i < n; i++) {
         struct controller_node *node = controller_find_node(c, nodes[i].id);
         struct node_watch *w = &node->watch;
         bool is_full = watch_is_full(c, w, nodes, n, session_ns);
         enum impairment delayed = watch_suspect(c, node, verdict, session_ns);
-        if (impairment_is_slowness(delayed) && watch_delay_has_moved(c, node->id)) {
+        if (impairment_is_slowness(delayed) && watch_follow_saturation(c, node, nodes, n)) {
+            delayed = IMPAIRMENT_NONE;
+        } else if (impairment_is_slowness(delayed) && watch_delay_has_moved(c, node->id)) {
             delayed = IMPAIRMENT_NONE;
             w->suspicion_ms = 0;
         }
@@ -171,13 +226,14 @@ static void watch_judge(struct controller *c, uint64_t session_ns)
             w->impairment = IMPAIRMENT_NONE;
         }
     }
+    watch_ignore_slowness(c, verdict);
     free(nodes);
 }
 
 bool controller_watch(struct controller *c, uint64_t session_ns)
 {
     bool is_due = false, has_impaired = false;
-    c->watched_ns = c->watched_ns != 0 ? c->watched_ns : c->now_ns;
+    c->watch.judged_ns = c->watch.judged_ns != 0 ? c->watch.judged_ns : c->now_ns;
     for (size_t i = 0; i < c->n_nodes; i++) {
         struct controller_node *node = &c->nodes[i];
         const struct image_broker *b = image_broker(c->image, node->id);
@@ -187,7 +243,7 @@ bool controller_watch(struct controller *c, uint64_t session_ns)
         if (!node->watch.is_begun) {
             watch_begin(&node->watch, b);
         }
-        c->balance_due |= watch_follow_outages(c, node, b);
+        c->balance.is_due |= watch_follow_outages(c, node, b);
         if (b->fenced) {
             node->watch.impairment = (enum impairment)b->impairment;
             node->watch.full_since_ns = 0;
@@ -205,9 +261,12 @@ bool controller_watch(struct controller *c, uint64_t session_ns)
         has_impaired |= b != NULL && !b->fenced && b->impairment != IMPAIRMENT_NONE;
     }
     /* Any change may have given an impaired broker a partition, or let a partition spare it. */
-    c->relief_due |= has_impaired && (c->relief_waits || c->relieved_at != image_index(c->image));
-    c->watched_ns = c->now_ns;
-    return is_due || c->relief_due || c->balance_due || c->balance_soon;
+    if (has_impaired &&
+        (c->relief.scan == SCAN_WAITS || c->relief.scanned_at != image_index(c->image))) {
+        c->relief.scan = SCAN_DUE;
+    }
+    c->watch.judged_ns = c->now_ns;
+    return is_due || c->relief.scan == SCAN_DUE || c->balance.is_due || c->balance.is_wanted;
 }
 
 /* ---- duties -----------------------------------------------------------------------------------*/
@@ -225,7 +284,7 @@ void controller_record_impairments(struct controller *c, struct decision *d)
             };
             check(d->level >= LEVEL_OF_IMPAIRMENTS);
             decision_add(d, COMMAND_SET_IMPAIRMENT, -1, &command);
-            c->relief_due = true;
+            c->relief.scan = SCAN_DUE;
         }
     }
 }
@@ -234,13 +293,12 @@ void controller_record_impairments(struct controller *c, struct decision *d)
 void controller_relieve_impaired(struct controller *c, struct decision *d)
 {
     struct elector e;
-    if (!c->relief_due || controller_fencing_may_be_due(c)) {
+    if (c->relief.scan != SCAN_DUE || controller_fencing_may_be_due(c)) {
         return;
     }
     controller_batch_elector(c, d, &e);
     elector_relieve(&e);
-    c->relief_due = e.is_partial;
-    c->relief_waits = e.hands_over;
-    c->relieved_at = image_index(c->image);
+    c->relief.scan = scan_state_after(&e, e.outcome.is_partial);
+    c->relief.scanned_at = image_index(c->image);
     controller_add_changes(c, d, &e);
 }

@@ -46,8 +46,9 @@ static struct triage_view triage_view_of(const struct triage_node *nodes, size_t
 }
 
 /* A stalled process also delays its writes and its links, and a slow disk delays replication. So
- * the node's own delays come first. A disk that writes far more than the others is merely busy. A
- * link tells nothing about its ends unless there is a third node. */
+ * the node's own delays come first, unless they are far too short to explain a broken link. A disk
+ * that writes far more than the others is merely busy. A link tells nothing about its ends unless
+ * there is a third node. */
 static enum impairment triage_node(const struct triage_node *nodes, size_t n,
                                    const struct triage_node *node, uint32_t slow_ms)
 {
@@ -55,13 +56,17 @@ static enum impairment triage_node(const struct triage_node *nodes, size_t n,
     const struct vitals *v = &node->vitals;
     uint64_t far_ms = (uint64_t)view.others_ms * TRIAGE_FACTOR;
     uint64_t limit_ms = slow_ms > 0 ? max_u64(far_ms, slow_ms) : UINT64_MAX;
+    bool has_broken_link = n > 2 && view.has_broken_link && view.link_ms >= far_ms;
+    if (has_broken_link && view.link_ms >= max_u64(v->disk_ms, v->loop_ms) * TRIAGE_FACTOR) {
+        return IMPAIRMENT_BROKEN_LINK;
+    }
     if (n > 1 && v->loop_ms >= limit_ms && v->loop_ms >= v->disk_ms / 2) {
         return IMPAIRMENT_SLOW_PROCESSOR;
     }
     if (v->disk_ms >= limit_ms && view.has_busy_peer) {
         return IMPAIRMENT_SLOW_DISK;
     }
-    if (n > 2 && view.has_broken_link && view.link_ms >= far_ms) {
+    if (has_broken_link) {
         return IMPAIRMENT_BROKEN_LINK;
     }
     return n > 2 && view.link_ms >= limit_ms && v->disk_ms < limit_ms ? IMPAIRMENT_SLOW_LINK

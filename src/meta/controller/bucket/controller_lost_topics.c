@@ -99,6 +99,7 @@ static void lost_topic_create(struct controller *c, struct decision *d, struct p
     }
     decision_add(d, COMMAND_CREATE_PARTITIONS, -1, &command);
     decision_add(d, COMMAND_SET_REMOTE, -1, &holds);
+    controller_inherit_hidden(d, topic, &command);
 }
 
 /* A mirror creates its topics itself. */

@@ -96,7 +96,7 @@ enum decide_result decide_purge_topic(struct controller *c, const void *in, stru
     (void)out;
     if (!decision_is_duplicate(c, d, 0)) {
         decision_add(d, COMMAND_PURGE_TOPIC, 0, decision_command_of(d, COMMAND_PURGE_TOPIC, in));
-        c->balance_soon |= request->fate == KEPT_RESTORED; /* its leader racks apply again */
+        c->balance.is_wanted |= request->fate == KEPT_RESTORED; /* its leader racks apply again */
     }
     return DECIDE_DONE;
 }

@@ -149,6 +149,7 @@ static void restore_topic(struct restoration *r, const struct image_topic *topic
     }
     r->is_invalid |= !image_origins_are_valid(&command);
     decision_add(r->d, COMMAND_CREATE_PARTITIONS, -1, &command);
+    controller_inherit_hidden(r->d, topic, &command);
 }
 
 /* The owner of a deleted topic's objects has to purge them, and may undelete it until then. */
@@ -240,9 +241,11 @@ enum decide_result decide_restore(struct controller *c, const void *in, struct d
                     "the controller cannot read the backup");
         return DECIDE_DONE;
     }
-    /* A lower level would drop the mirrors, or the offsets at which their copies end. */
+    /* A lower level would drop the mirrors, the offsets at which their copies end, or the
+     * offsets below which records are hidden. */
     if ((image_level(backup) >= LEVEL_OF_MIRRORS && d->level < LEVEL_OF_MIRRORS) ||
-        (image_level(backup) >= LEVEL_OF_MOVING_IN && d->level < LEVEL_OF_MOVING_IN)) {
+        (image_level(backup) >= LEVEL_OF_MOVING_IN && d->level < LEVEL_OF_MOVING_IN) ||
+        (image_level(backup) >= LEVEL_OF_HIDING && d->level < LEVEL_OF_HIDING)) {
         REFUSE_ITEM(d, response, KAFKA_UNSUPPORTED_VERSION,
                     "a node's release is older than the backup: upgrade it");
         image_free(backup);

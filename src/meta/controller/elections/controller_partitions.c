@@ -82,9 +82,14 @@ static enum kafka_error change_one(struct controller *c, struct decision *d, str
     }
     error = check_members(c->image, p, asked, d->id.node);
     if (error == KAFKA_NONE) {
-        c->balance_soon = c->balance_soon || asked->n_isr > p->n_isr;
-        elector_set_isr(e, topic, asked->partition, isr, asked->n_isr, asked->recovery,
-                        asked->n_void_epochs);
+        c->balance.is_wanted = c->balance.is_wanted || asked->n_isr > p->n_isr;
+        const struct elector_isr proposal = { .members = isr,
+                                              .n_members = asked->n_isr,
+                                              .informed = asked->informed,
+                                              .n_informed = asked->n_informed,
+                                              .recovery = asked->recovery,
+                                              .n_void_epochs = asked->n_void_epochs };
+        elector_set_isr(e, topic, asked->partition, &proposal);
     }
     return error;
 }
@@ -119,6 +124,7 @@ enum decide_result decide_change_isr(struct controller *c, const void *in, struc
             !image_epochs_are_exhausted(p)) {
             elector_hand_over(&e, image_topic_by_id(c->image, &asked->topic_id), asked->partition,
                               asked->successor);
+            handovers_add(&c->balance.handovers, c->image, &asked->topic_id, asked->partition);
         }
     }
     decision_add_changes(d, 0, &e);
@@ -221,7 +227,7 @@ enum decide_result decide_elect_leaders(struct controller *c, const void *in, st
         elect_named(c, &e, request, d, out);
     } else {
         elect_all(c, &e, request, d, out);
-        c->has_elected_unclean |= request->type == ELECT_UNCLEAN;
+        c->adoption.has_elected_unclean |= request->type == ELECT_UNCLEAN;
     }
     if (e.n > 0 && decision_is_duplicate(c, d, 0)) {
         e.n = 0;

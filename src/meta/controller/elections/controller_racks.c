@@ -46,6 +46,6 @@ void controller_sync_leader_racks(struct controller *c, struct decision *d)
     if (d->level >= LEVEL_OF_TEAMS && change.value.data != NULL &&
         !text_equal(stored, change.value)) {
         decision_add(d, COMMAND_CHANGE_CONFIGS, -1, &command);
-        c->balance_soon = true;
+        c->balance.is_wanted = true;
     }
 }

@@ -1,6 +1,6 @@
 /* Leader election: elector.h has the rules, elector_choice.c the choice of a leader,
- * elector_moves.c the reassignments, and elector_directories.c what concerns brokers with several
- * log directories.
+ * elector_isr.c the removals from an ISR, elector_moves.c the reassignments, and
+ * elector_directories.c what concerns brokers with several log directories.
  *
  * For each affected partition a plan is built from the image: the new sets, and the leader that
  * follows from them. A plan that differs from the current state becomes a change, conditional on
@@ -28,11 +28,11 @@ void elector_release(struct elector *e)
     free(e->applied);
     free(e->down.ids);
     free(e->resting.ids);
-    free(e->stall.brokers.ids);
+    free(e->outcome.stall.brokers.ids);
     e->changes = NULL;
     e->applied = NULL;
     e->n = e->cap = e->n_applied = e->applied_cap = 0;
-    e->down = e->resting = e->stall.brokers = (struct elector_brokers){ 0 };
+    e->down = e->resting = e->outcome.stall.brokers = (struct elector_brokers){ 0 };
 }
 
 struct command_change_partitions elector_command(const struct elector *e)
@@ -81,7 +81,8 @@ struct plan plan_for(const struct elector *e, const struct image_topic *topic, i
                           .recovery = RECOVERY_STAYS,
                           .own_move = MOVER_STAYS,
                           .min_isr = min_isr_of(e, topic),
-                          .unclean_allowed = unclean_allowed(e, topic) };
+                          .unclean_allowed = unclean_allowed(e, topic),
+                          .ends_timed_out = e->ends_timed_out };
 }
 
 unsigned plan_need(const struct elector *e, const struct plan *plan, unsigned n, unsigned n_adding)
@@ -103,24 +104,6 @@ bool elector_acknowledges(const struct elector *e, const struct image_topic *top
 {
     const struct plan plan = plan_for(e, topic, partition);
     return plan_has_enough(e, &plan);
-}
-
-/* A replica that leaves the in-sync set becomes eligible while the set is too small to acknowledge
- * anything without it. */
-static void update_eligible(const struct elector *e, struct plan *plan)
-{
-    if (plan_has_enough(e, plan)) {
-        plan->elr.n = 0;
-        return;
-    }
-    for (unsigned i = 0; i < plan->now->n_isr; i++) {
-        if (!has(&plan->isr, plan->now->isr[i])) {
-            elector_add(&plan->elr, plan->now->isr[i]);
-        }
-    }
-    for (unsigned i = 0; i < plan->isr.n; i++) {
-        elector_drop(&plan->elr, plan->isr.ids[i]);
-    }
 }
 
 static int32_t *elector_copy_ids(struct elector *e, const struct elector_set *set)
@@ -154,6 +137,7 @@ void elector_propose(struct elector *e, const struct plan *plan)
     if (image_epochs_are_exhausted(now)) {
         return;
     }
+    plan_check_exits(e, plan);
     if (plan->leader != now->leader && plan->leader != NO_LEADER) {
         /* Rule 16. The last case is a replica that its leader adds to the set in this change. */
         check(has(&plan->isr, plan->leader) && elector_serves(e, plan->leader));
@@ -250,14 +234,18 @@ static bool is_leaderless_on(const struct image_partition *p, const struct elect
     return p->leader == NO_LEADER && (brokers == NULL || has_replica_on(p, brokers));
 }
 
-typedef bool elector_filter(const struct image_partition *p, const struct elector_brokers *brokers);
-typedef void elector_planner(struct elector *e, struct plan *plan,
-                             const struct elector_brokers *brokers);
+/* An event that concerns many partitions. */
+struct elector_scan {
+    const struct elector_brokers *brokers; /* that the event is about */
+    bool (*concerns)(const struct image_partition *p, const struct elector_brokers *brokers);
+    void (*plan)(struct elector *e, struct plan *plan, const struct elector_scan *scan);
+    const struct elector_restart *restart; /* NULL for other events */
+    const struct handovers *handovers;     /* NULL except in a balance */
+};
 
 /* Plans and proposes every partition that passes the filter, up to the limit. The scan also ends
  * after many elections that wait for reports, since it is repeated when that wait is over. */
-static void elector_scan(struct elector *e, const struct elector_brokers *brokers,
-                         elector_filter *concerns, elector_planner *plan_one)
+static void elector_scan(struct elector *e, struct elector_scan scan)
 {
     enum { WAITING_MAX = 20000 };
     size_t left = image_partition_count(e->image), n_waiting = 0;
@@ -265,18 +253,18 @@ static void elector_scan(struct elector *e, const struct elector_brokers *broker
         at.topic %= image_topic_count(e->image);
         const struct image_topic *topic = image_topic_at(e->image, at.topic);
         for (; at.partition < topic->n_partitions && left > 0; at.partition++, left--) {
-            if (!concerns(&topic->partitions[at.partition], brokers)) {
+            if (!scan.concerns(&topic->partitions[at.partition], scan.brokers)) {
                 continue;
             }
             if (e->limit > 0 && (e->n >= e->limit || n_waiting == WAITING_MAX)) {
-                e->is_partial = e->n > 0;
+                e->outcome.is_partial = e->n > 0;
                 e->cursor = at;
                 return;
             }
             struct plan plan = plan_for(e, topic, at.partition);
-            plan_one(e, &plan, brokers);
+            scan.plan(e, &plan, &scan);
             elector_propose(e, &plan);
-            n_waiting += concerns == is_leaderless_on && plan.waits && e->waits;
+            n_waiting += scan.concerns == is_leaderless_on && plan.waits && e->outcome.awaits_ends;
         }
     }
     e->cursor = (struct elector_cursor){ 0 };
@@ -284,23 +272,18 @@ static void elector_scan(struct elector *e, const struct elector_brokers *broker
 
 /* All brokers are fenced at once, so that replicas that died while in sync with each other become
  * eligible together. */
-static void plan_fence(struct elector *e, struct plan *plan, const struct elector_brokers *brokers)
+static void plan_fence(struct elector *e, struct plan *plan, const struct elector_scan *scan)
 {
-    for (unsigned i = 0; i < brokers->n; i++) {
-        elector_drop(&plan->isr, brokers->ids[i]);
+    for (size_t i = 0; i < scan->brokers->n; i++) {
+        plan_remove(e, plan, scan->brokers->ids[i], ISR_EXIT_DOWN);
     }
-    update_eligible(e, plan);
+    plan_update_eligible(e, plan);
     plan_elect(e, plan);
-}
-
-void plan_drop_replica(struct elector *e, struct plan *plan, int32_t id)
-{
-    plan_fence(e, plan, &(struct elector_brokers){ .ids = &id, .n = 1 });
 }
 
 void elector_fence(struct elector *e)
 {
-    elector_scan(e, &e->down, depends_on, plan_fence);
+    elector_scan(e, (struct elector_scan){ &e->down, depends_on, .plan = plan_fence });
 }
 
 /* Accepts the loss: the most complete of the other replicas, or of an older copy, will lead;
@@ -313,7 +296,7 @@ static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t
             elector_add(&plan->elr, id);
         }
     }
-    if (plan->elr.n == 0 || plan_fate(e, plan) == DIRECTORY_OLDER) {
+    if (plan->elr.n == 0 || plan_fate(plan) == DIRECTORY_OLDER) {
         elector_add(&plan->elr, broker);
     }
     plan->leader = NO_LEADER;
@@ -324,54 +307,56 @@ static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t
  * rejoins. A damaged replica of an undecided partition stays eligible: it may still have more than
  * the others, and an operator decides. */
 static void plan_unproven(struct elector *e, struct plan *plan,
-                          const struct elector_brokers *broker)
+                          const struct elector_restart *restart)
 {
-    bool lost = e->lost || plan_fate(e, plan) == DIRECTORY_LOST;
+    int32_t broker = restart->broker;
+    bool lost = restart->is_lost || plan_fate(plan) == DIRECTORY_LOST;
     if (plan->now->recovery == IMAGE_UNDECIDED && !lost) {
         return;
     }
-    elector_drop(&plan->isr, broker->ids[0]);
-    update_eligible(e, plan);
-    elector_drop(&plan->elr, broker->ids[0]);
-    bool is_replaced = lost || plan_fate(e, plan) == DIRECTORY_OLDER;
-    if (is_replaced && e->accepts_loss && plan->isr.n + plan->elr.n == 0) {
-        plan_accept_loss(e, plan, broker->ids[0]);
+    plan_remove(e, plan, broker, ISR_EXIT_INCOMPLETE);
+    plan_update_eligible(e, plan);
+    bool is_replaced = lost || plan_fate(plan) == DIRECTORY_OLDER;
+    if (is_replaced && restart->accepts_loss && plan->isr.n + plan->elr.n == 0) {
+        plan_accept_loss(e, plan, broker);
     } else {
         plan_elect(e, plan);
-        check(!has(&plan->elr, broker->ids[0])); /* rules 3 and 17 */
-        check(!has(&plan->isr, broker->ids[0]) || plan->unclean_allowed);
+        check(!has(&plan->elr, broker)); /* rules 3 and 17 */
+        check(!has(&plan->isr, broker) || plan->unclean_allowed);
     }
 }
 
-static bool is_damaged(const struct elector *e, const struct plan *plan)
+static bool is_damaged(const struct elector_restart *restart, const struct plan *plan)
 {
     const struct log_end key = { .topic_id = plan->topic->id, .partition = plan->partition };
-    return plan_fate(e, plan) >= DIRECTORY_DAMAGED ||
-           (e->n_damaged > 0 &&
-            bsearch(&key, e->damaged, e->n_damaged, sizeof key, log_end_compare) != NULL);
+    return plan_fate(plan) >= DIRECTORY_DAMAGED ||
+           (restart->n_damaged > 0 && bsearch(&key, restart->damaged, restart->n_damaged,
+                                              sizeof key, log_end_compare) != NULL);
 }
 
-static void plan_restart(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
+static void plan_restart(struct elector *e, struct plan *plan, const struct elector_scan *scan)
 {
-    plan_register_directory(e, plan);
-    if (is_damaged(e, plan)) {
-        plan_unproven(e, plan, broker);
+    const struct elector_restart *restart = scan->restart;
+    plan->event = restart->directories.broker != NULL ? &restart->directories : NULL;
+    if (restart->is_proven) {
+        plan_register_directory(e, plan);
+    }
+    if (!restart->is_proven || is_damaged(restart, plan)) {
+        plan_unproven(e, plan, restart);
     } else {
-        plan_fence(e, plan, broker);
+        plan_fence(e, plan, scan);
     }
 }
 
-void elector_restart(struct elector *e, int32_t broker, bool proven)
+void elector_restart(struct elector *e, const struct elector_restart *restart)
 {
+    int32_t broker = restart->broker;
     struct elector_brokers one = { .ids = &broker, .n = 1 };
-    elector_take_down(e, broker);
-    elector_filter *concerns = elector_reassigns_directories(e) ? has_replica_on : depends_on;
+    bool reassigns = elector_reassigns_directories(&restart->directories);
     check(e->limit == 0); /* rule 3: all changes are in the entry that registers the broker */
-    if (proven) {
-        elector_scan(e, &one, concerns, plan_restart);
-    } else {
-        elector_scan(e, &one, concerns, plan_unproven);
-    }
+    elector_take_down(e, broker);
+    elector_scan(e, (struct elector_scan){ &one, reassigns ? has_replica_on : depends_on,
+                                           plan_restart, .restart = restart });
 }
 
 static bool is_led_with_eligible(const struct image_partition *p,
@@ -381,15 +366,20 @@ static bool is_led_with_eligible(const struct image_partition *p,
     return p->leader != NO_LEADER && p->n_elr > 0;
 }
 
+static void plan_outdated(struct elector *e, struct plan *plan, const struct elector_scan *scan)
+{
+    (void)scan;
+    plan_drop_outdated(e, plan);
+}
+
 void elector_drop_outdated(struct elector *e)
 {
-    elector_scan(e, NULL, is_led_with_eligible, plan_drop_outdated);
+    elector_scan(e, (struct elector_scan){ NULL, is_led_with_eligible, .plan = plan_outdated });
 }
 
 void elector_damaged(struct elector *e, const struct image_topic *topic, int32_t partition,
                      int32_t broker)
 {
-    struct elector_brokers one = { .ids = &broker, .n = 1 };
     struct plan plan = plan_for(e, topic, partition);
     struct elector_set others = plan.isr;
     elector_drop(&others, broker);
@@ -399,15 +389,14 @@ void elector_damaged(struct elector *e, const struct image_topic *topic, int32_t
     }
     if (plan.leader != NO_LEADER && plan_first_serving(e, &plan, &others) != NO_LEADER) {
         plan.bump_leader_epoch = true; /* a new leader epoch voids earlier reports about the log */
-        plan_unproven(e, &plan, &one);
+        plan_unproven(e, &plan, &(struct elector_restart){ .broker = broker });
         elector_propose(e, &plan);
     }
 }
 
-static void plan_leaderless(struct elector *e, struct plan *plan,
-                            const struct elector_brokers *brokers)
+static void plan_leaderless(struct elector *e, struct plan *plan, const struct elector_scan *scan)
 {
-    (void)brokers;
+    (void)scan;
     plan_elect(e, plan);
 }
 
@@ -416,14 +405,14 @@ void elector_unfence(struct elector *e, int32_t broker)
     struct elector_brokers one = { .ids = &broker, .n = 1 };
     e->up = broker;
     if (image_leader_count(e->image, NO_LEADER) > 0) {
-        elector_scan(e, &one, is_leaderless_on, plan_leaderless);
+        elector_scan(e, (struct elector_scan){ &one, is_leaderless_on, .plan = plan_leaderless });
     }
 }
 
 void elector_elect_leaderless(struct elector *e)
 {
     if (image_leader_count(e->image, NO_LEADER) > 0) {
-        elector_scan(e, NULL, is_leaderless_on, plan_leaderless);
+        elector_scan(e, (struct elector_scan){ NULL, is_leaderless_on, .plan = plan_leaderless });
     }
 }
 
@@ -439,7 +428,7 @@ void elector_review_eligible(struct elector *e, struct text name, int32_t min_is
             if (topic->partitions[i].n_elr > 0) {
                 struct plan plan = plan_for(e, topic, i);
                 plan.min_isr = name.data != NULL ? min_isr : plan.min_isr;
-                update_eligible(e, &plan);
+                plan_update_eligible(e, &plan);
                 elector_propose(e, &plan);
             }
         }
@@ -448,28 +437,28 @@ void elector_review_eligible(struct elector *e, struct text name, int32_t min_is
 
 /* A stopping broker loses its leaderships and its places in in-sync sets. Where no other replica
  * can take over it stays, and serves until it is fenced. */
-static void step_down(const struct elector *e, struct plan *plan, int32_t broker)
+static void step_down(struct elector *e, struct plan *plan, int32_t broker)
 {
     if (plan->leader == broker) {
         int32_t other = plan_first_serving(e, plan, &plan->isr);
         plan->leader = other == NO_LEADER ? broker : other;
     }
     if (plan->leader != broker && plan->isr.n > 1) {
-        elector_drop(&plan->isr, broker);
-        update_eligible(e, plan);
+        plan_remove(e, plan, broker, ISR_EXIT_STOPPING);
+        plan_update_eligible(e, plan);
     }
 }
 
-static void plan_stop(struct elector *e, struct plan *plan, const struct elector_brokers *brokers)
+static void plan_stop(struct elector *e, struct plan *plan, const struct elector_scan *scan)
 {
-    step_down(e, plan, brokers->ids[0]);
+    step_down(e, plan, scan->brokers->ids[0]);
 }
 
 void elector_stop(struct elector *e, int32_t broker)
 {
     struct elector_brokers one = { .ids = &broker, .n = 1 };
     elector_take_down(e, broker);
-    elector_scan(e, &one, depends_on, plan_stop);
+    elector_scan(e, (struct elector_scan){ &one, depends_on, .plan = plan_stop });
 }
 
 static bool is_in_sync_on(const struct image_partition *p, const struct elector_brokers *brokers)
@@ -477,9 +466,9 @@ static bool is_in_sync_on(const struct image_partition *p, const struct elector_
     return p->leader != NO_LEADER && has_any(p->isr, p->n_isr, brokers);
 }
 
-static void plan_relieve(struct elector *e, struct plan *plan,
-                         const struct elector_brokers *impaired)
+static void plan_relieve(struct elector *e, struct plan *plan, const struct elector_scan *scan)
 {
+    const struct elector_brokers *impaired = scan->brokers;
     const struct image_partition *now = plan->now;
     unsigned need = plan_need(e, plan, now->n_replicas, now->n_adding);
     struct elector_set unimpaired = plan->isr;
@@ -492,14 +481,9 @@ static void plan_relieve(struct elector *e, struct plan *plan,
     }
     for (size_t i = 0; i < impaired->n && successor != NO_LEADER; i++) {
         int32_t id = impaired->ids[i];
-        if (!has(&plan->isr, id) ||
-            !impairment_is_spared(e->image, now, need, image_broker(e->image, id))) {
-            continue;
-        }
-        if (id == now->leader || plan_may_think_it_leads(e, plan, id)) {
-            e->hands_over = true; /* rule 12 */
-        } else {
-            elector_drop(&plan->isr, id);
+        if (has(&plan->isr, id) &&
+            impairment_is_spared(e->image, now, need, image_broker(e->image, id)) &&
+            plan_remove(e, plan, id, ISR_EXIT_IMPAIRED)) {
             check(plan_has_enough(e, plan) && has(&plan->isr, plan->leader));
         }
     }
@@ -514,23 +498,32 @@ void elector_relieve(struct elector *e)
         }
     }
     if (impaired.n > 0) {
-        elector_scan(e, &impaired, is_in_sync_on, plan_relieve);
+        elector_scan(e, (struct elector_scan){ &impaired, is_in_sync_on, .plan = plan_relieve });
     }
     free(impaired.ids);
 }
 
 void elector_set_isr(struct elector *e, const struct image_topic *topic, int32_t partition,
-                     const int32_t *isr, int32_t n_isr, int8_t recovery, int32_t n_void_epochs)
+                     const struct elector_isr *isr)
 {
     struct plan plan = plan_for(e, topic, partition);
-    plan.isr = set_of(isr, (unsigned)n_isr);
-    plan.bump_partition_epoch = true;
-    if (n_isr == plan.now->n_replicas) {
-        /* Until all replicas are in sync, some may still have discarded records. */
-        plan.recovery = recovery;
+    struct elector_set members = set_of(isr->members, (unsigned)isr->n_members);
+    for (unsigned i = 0; i < plan.now->n_isr; i++) {
+        int32_t id = plan.now->isr[i];
+        bool is_informed = image_has(isr->informed, (unsigned)isr->n_informed, id);
+        if (!has(&members, id) &&
+            !plan_remove(e, &plan, id, is_informed ? ISR_EXIT_LAGGING : ISR_EXIT_SILENT)) {
+            elector_add(&members, id);
+        }
     }
-    update_eligible(e, &plan);
-    plan.n_void_epochs = plan.elr.n == 0 ? n_void_epochs : 0; /* the ELR may still have them */
+    plan.isr = members;
+    plan.bump_partition_epoch = true;
+    if (isr->n_members == plan.now->n_replicas) {
+        /* Until all replicas are in sync, some may still have discarded records. */
+        plan.recovery = isr->recovery;
+    }
+    plan_update_eligible(e, &plan);
+    plan.n_void_epochs = plan.elr.n == 0 ? isr->n_void_epochs : 0; /* the ELR may still have them */
     plan_finish_move(e, &plan);
     if (plan.leader != NO_LEADER && !elector_serves(e, plan.leader)) {
         step_down(e, &plan, plan.leader);
@@ -569,18 +562,20 @@ static bool is_imbalanced(const struct image_partition *p, const struct elector_
             (image_has(p->isr, p->n_isr, preferred) && !is_among(resting, preferred)));
 }
 
-static void plan_balance(struct elector *e, struct plan *plan,
-                         const struct elector_brokers *resting)
+static void plan_balance(struct elector *e, struct plan *plan, const struct elector_scan *scan)
 {
-    (void)resting;
-    elect_preferred(e, plan);
+    if (scan->handovers == NULL ||
+        !handovers_is_pending(scan->handovers, plan->topic, plan->partition)) {
+        elect_preferred(e, plan);
+    }
 }
 
-void elector_balance(struct elector *e, size_t max)
+void elector_balance(struct elector *e, const struct handovers *handovers, size_t max)
 {
     e->limit = max;
     if (image_imbalance_count(e->image) > 0) {
-        elector_scan(e, &e->resting, is_imbalanced, plan_balance);
+        elector_scan(e, (struct elector_scan){ &e->resting, is_imbalanced, plan_balance,
+                                               .handovers = handovers });
     }
 }
 
@@ -607,8 +602,7 @@ enum kafka_error elector_elect(struct elector *e, const struct image_topic *topi
     if (plan.now->leader != NO_LEADER) {
         return KAFKA_ELECTION_NOT_NEEDED;
     }
-    plan.unclean_allowed = true;
-    e->ends_timed_out = true;
+    plan.unclean_allowed = plan.ends_timed_out = true;
     plan_elect(e, &plan);
     if (plan.leader == NO_LEADER) {
         return KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;

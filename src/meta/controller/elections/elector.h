@@ -26,9 +26,14 @@
  * each of these steps.
  *
  * A replica that leaves the in-sync set while that is smaller than min.insync.replicas becomes
- * eligible, since it has all acknowledged records. */
+ * eligible, since it has all acknowledged records.
+ *
+ * No event removes a replica from the in-sync set while that replica may still serve as the former
+ * leader (elector_isr.c). */
 #ifndef CHRONIK_SRC_META_CONTROLLER_ELECTIONS_ELECTOR_H
 #define CHRONIK_SRC_META_CONTROLLER_ELECTIONS_ELECTOR_H
+
+#include "handovers.h"
 
 #include <chronik/base/arena.h>
 #include <chronik/meta/command.h>
@@ -95,7 +100,7 @@ enum directory_fate {
 
 /* The fates of the directories that a broker has in the image, in their order. */
 struct elector_directories {
-    const struct image_broker *broker; /* NULL: the event changes no directory */
+    const struct image_broker *broker; /* NULL: no directory changes */
     const enum directory_fate *fates;
     bool assigns; /* it has several, or had, so the metadata names the one of each replica */
 };
@@ -106,10 +111,18 @@ struct elector_cursor {
     int32_t partition;
 };
 
-/* Collects the partition changes of one event. */
+/* What the changes of an elector leave to be done. */
+struct elector_outcome {
+    bool awaits_ends;           /* an election waits for reports of log ends */
+    bool awaits_former_leader;  /* a replica stays in an ISR until it knows its successor */
+    bool is_partial;            /* an event has ended at the limit */
+    struct elector_stall stall; /* elections that still wait after the grace period */
+};
+
+/* Collects the partition changes of one decision. */
 struct elector {
+    /* What the controller knows. */
     const struct image *image;
-    struct arena *arena;
     struct topic_config defaults;    /* for topics without their own settings */
     int32_t up;                      /* a broker that counts as serving from now on; -1: none */
     struct elector_brokers down;     /* count as not serving, whatever the image says */
@@ -118,22 +131,18 @@ struct elector {
     size_t n_applied, applied_cap;
     const struct log_ends *ends;
     size_t n_ends;
-    const struct log_end *damaged; /* logs of the restarting broker; sorted */
-    size_t n_damaged;
-    struct elector_directories directories;
     bool ends_timed_out; /* the grace period for missing reports is over */
-    bool waits;          /* out: an election waits for reports of log ends */
-    bool hands_over;     /* out: a change waits for a broker to learn that it no longer leads */
-    bool own_moves;      /* new moves are the controller's own, not an operator's */
-    bool lost;           /* the restarting broker has lost its directory, or was removed */
-    bool accepts_loss;   /* data that only the restarting broker had is given up */
-    struct elector_stall stall; /* out: elections that still wait after the grace period */
-    /* With a limit, an event ends after so many changes, and is repeated once they are applied. */
-    size_t limit;                 /* 0: none */
-    bool is_partial;              /* out: it has ended for that reason */
-    struct elector_cursor cursor; /* in and out */
+
+    /* With a limit, an event ends after so many changes. It is repeated from the cursor once they
+     * are applied. */
+    size_t limit; /* 0: none */
+    struct elector_cursor cursor;
+
+    /* The results. */
+    struct arena *arena;
     struct command_change_partitions_change *changes;
     size_t n, cap;
+    struct elector_outcome outcome;
 };
 
 /* `layers` must not include a topic's settings. */
@@ -150,19 +159,27 @@ void elector_applied(struct elector *e, int32_t broker, uint64_t index);
  * other leaders. */
 void elector_fence(struct elector *e);
 
-/* A broker registers a new incarnation. `proven`: its recovery has found nothing missing (rule 17),
- * except in the `damaged` logs; where records may be missing, it is no longer in sync or eligible.
- * A partition with no other complete replica stays without a leader, unless the loss is accepted:
- * then another replica leads, or else this one. With `directories`, replicas in damaged and lost
- * ones are not proven either. */
-void elector_restart(struct elector *e, int32_t broker, bool proven);
+struct elector_restart {
+    int32_t broker;
+    bool is_proven;    /* its recovery has found nothing missing (rule 17), except in `damaged` */
+    bool is_lost;      /* it has lost its directory, or was removed */
+    bool accepts_loss; /* data that only this broker had is given up */
+    const struct log_end *damaged; /* sorted */
+    size_t n_damaged;
+    struct elector_directories directories; /* replicas in damaged and lost ones are not proven */
+};
+
+/* A broker registers a new incarnation. Where records may be missing, it is no longer in sync or
+ * eligible. A partition with no other complete replica stays without a leader, unless the loss is
+ * accepted: then another replica leads, or else this broker. */
+void elector_restart(struct elector *e, const struct elector_restart *restart);
 
 /* Restarted replicas whose logs end below their leader's high watermark are no longer eligible. */
 void elector_drop_outdated(struct elector *e);
 
 /* Directories of a serving broker go offline or come back, as `directories` says. Replicas in
  * offline ones are treated as those of a fenced broker. */
-void elector_change_directories(struct elector *e);
+void elector_change_directories(struct elector *e, const struct elector_directories *directories);
 
 /* Assigns a broker's replica to one of its directories. The partition epoch rises in any case; so
  * does the leader epoch if the replica was in another directory, since its log is another one.
@@ -190,33 +207,40 @@ void elector_review_eligible(struct elector *e, struct text topic, int32_t min_i
 void elector_stop(struct elector *e, int32_t broker);
 
 /* Impaired brokers hand over their leaderships, and leave the ISRs that can spare them. A former
- * leader leaves when it has learned of its successor, as in elector_reassign(). */
+ * leader leaves when it has learned of its successor. */
 void elector_relieve(struct elector *e);
 
 /* Gives partitions back to their preferred leaders where these are in sync, or else to a replica in
- * a better leader rack than the leader's; at most `max` changes. */
-void elector_balance(struct elector *e, size_t max);
+ * a better leader rack than the leader's; at most `max` changes. It skips the partitions in
+ * `handovers`, which may be NULL. */
+void elector_balance(struct elector *e, const struct handovers *handovers, size_t max);
 
 /* Moves leadership away from resting brokers where another replica can lead; at most `max`
  * changes. */
 void elector_evacuate_leaders(struct elector *e, size_t max);
 
+struct elector_isr {
+    const int32_t *members;
+    int32_t n_members;
+    const int32_t *informed; /* other replicas that have fetched in the current leader epoch */
+    int32_t n_informed;
+    int8_t recovery;
+    int32_t n_void_epochs; /* before the current epoch, which no member has (rule 31) */
+};
+
 /* Applies a leader's new in-sync set, which has been validated. The partition epoch rises even if
  * the set is unchanged, so that none of the leader's earlier proposals can be applied afterwards. A
- * leader that is shutting down steps down for a replica that has just come in sync.
- * No member has the `n_void_epochs` leader epochs before the current epoch (rule 31). */
+ * leader that is shutting down steps down for a replica that has just come in sync. */
 void elector_set_isr(struct elector *e, const struct image_topic *topic, int32_t partition,
-                     const int32_t *isr, int32_t n_isr, int8_t recovery, int32_t n_void_epochs);
+                     const struct elector_isr *isr);
+
+enum move_origin { MOVE_BY_OPERATOR, MOVE_BY_CONTROLLER };
 
 /* Reassigns a partition to these replicas, the preferred leader first (KIP-455). New replicas are
  * added at once. The others are removed when all new ones, and enough of the remaining ones, are in
- * sync.
- *
- * A departing leader hands over first, and is removed when it has learned of that. Until then it
- * stays in sync, so that its successor commits nothing that it lacks: otherwise a coordinator that
- * was cut off would deny groups that it cannot have heard of. */
+ * sync. A departing leader hands over first, and is removed when it has learned of that. */
 void elector_reassign(struct elector *e, const struct image_topic *topic, int32_t partition,
-                      const int32_t *replicas, int32_t n);
+                      const int32_t *replicas, int32_t n, enum move_origin origin);
 
 /* Finishes a move that waited for something other than its new replicas, if that is possible
  * now. */

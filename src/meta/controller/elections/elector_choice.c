@@ -166,7 +166,7 @@ static bool all_have_reported(const struct image *image)
 static void note_stall(struct elector *e, const struct plan *plan)
 {
     enum { NAMED_MAX = 5 };
-    struct elector_stall *s = &e->stall;
+    struct elector_stall *s = &e->outcome.stall;
     for (size_t i = 0; i < image_broker_count(e->image); i++) {
         const struct image_broker *b = image_broker_at(e->image, i);
         bool eligible = has(&plan->elr, b->id);
@@ -216,16 +216,17 @@ static int32_t first_eligible(struct elector *e, struct plan *plan)
     if (complete || (first == NO_LEADER && !undecided)) {
         return best;
     }
-    if (e->ends_timed_out && !undecided && best != NO_LEADER && is_proven_complete(e, plan, best)) {
+    if (plan->ends_timed_out && !undecided && best != NO_LEADER &&
+        is_proven_complete(e, plan, best)) {
         return best;
     }
-    if (e->ends_timed_out && plan->unclean_allowed) {
+    if (plan->ends_timed_out && plan->unclean_allowed) {
         best = best == NO_LEADER && !undecided ? first : best;
         plan->recovery = best != NO_LEADER ? IMAGE_RECOVERING : plan->recovery;
         return best;
     }
-    e->waits = e->waits || !e->ends_timed_out;
-    if (e->ends_timed_out) {
+    e->outcome.awaits_ends |= !plan->ends_timed_out;
+    if (plan->ends_timed_out) {
         note_stall(e, plan);
     }
     return WAITS;
@@ -281,17 +282,19 @@ void plan_elect(struct elector *e, struct plan *plan)
     if (plan->leader == NO_LEADER && !plan->waits && plan->unclean_allowed) {
         plan->leader = furthest_serving(e, plan);
         if (plan->leader != NO_LEADER) {
-            plan->isr = set_of(&plan->leader, 1);
+            while (plan->isr.n > 0) { /* none of these members serves */
+                plan_remove(e, plan, plan->isr.ids[0], ISR_EXIT_DOWN);
+            }
+            elector_add(&plan->isr, plan->leader);
             plan->elr.n = 0;
             plan->recovery = IMAGE_RECOVERING;
         }
     }
 }
 
-void plan_drop_outdated(struct elector *e, struct plan *plan, const struct elector_brokers *brokers)
+void plan_drop_outdated(const struct elector *e, struct plan *plan)
 {
     const struct log_end *committed = find_end(e, plan, plan->leader);
-    (void)brokers;
     for (unsigned i = 0; i < plan->now->n_elr && is_final_watermark(plan, committed); i++) {
         int32_t id = plan->now->elr[i];
         const struct log_end *end = find_end(e, plan, id);

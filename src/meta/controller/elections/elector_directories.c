@@ -24,14 +24,14 @@ static void plan_set_directory(const struct elector *e, struct plan *plan, int32
     }
 }
 
-enum directory_fate plan_fate(const struct elector *e, const struct plan *plan)
+enum directory_fate plan_fate(const struct plan *plan)
 {
-    const struct image_broker *b = e->directories.broker;
+    const struct image_broker *b = plan->event != NULL ? plan->event->broker : NULL;
     const struct image_directory *own = b != NULL ? image_replica_directory(b, plan->now) : NULL;
     enum directory_fate worst = DIRECTORY_ONLINE;
     for (unsigned i = 0; b != NULL && i < b->n_directories; i++) {
-        if ((own == NULL || own == &b->directories[i]) && e->directories.fates[i] > worst) {
-            worst = e->directories.fates[i];
+        if ((own == NULL || own == &b->directories[i]) && plan->event->fates[i] > worst) {
+            worst = plan->event->fates[i];
         }
     }
     return worst;
@@ -46,8 +46,8 @@ bool plan_serves(const struct elector *e, const struct plan *plan, int32_t id)
     if (b == NULL || b->n_directories < 2) {
         return true;
     }
-    if (b == e->directories.broker) {
-        return plan_fate(e, plan) == DIRECTORY_ONLINE ||
+    if (plan->event != NULL && b == plan->event->broker) {
+        return plan_fate(plan) == DIRECTORY_ONLINE ||
                (image_replica_directory(b, plan->now) == NULL && has(&plan->isr, id));
     }
     const struct uuid *planned = planned_directory(plan, id);
@@ -55,11 +55,11 @@ bool plan_serves(const struct elector *e, const struct plan *plan, int32_t id)
     return directory != NULL ? !directory->offline : image_replica_is_online(b, plan->now);
 }
 
-bool elector_reassigns_directories(const struct elector *e)
+bool elector_reassigns_directories(const struct elector_directories *directories)
 {
-    const struct image_broker *b = e->directories.broker;
-    for (unsigned i = 0; e->directories.assigns && i < b->n_directories; i++) {
-        if (b->n_directories == 1 || e->directories.fates[i] == DIRECTORY_LOST) {
+    const struct image_broker *b = directories->broker;
+    for (unsigned i = 0; directories->assigns && i < b->n_directories; i++) {
+        if (b->n_directories == 1 || directories->fates[i] == DIRECTORY_LOST) {
             return true;
         }
     }
@@ -68,10 +68,12 @@ bool elector_reassigns_directories(const struct elector *e)
 
 void plan_register_directory(const struct elector *e, struct plan *plan)
 {
-    const struct image_broker *b = e->directories.broker;
-    const struct image_directory *own =
-        e->directories.assigns ? image_replica_directory(b, plan->now) : NULL;
-    if (own != NULL && plan_fate(e, plan) == DIRECTORY_LOST) {
+    if (plan->event == NULL || !plan->event->assigns) {
+        return;
+    }
+    const struct image_broker *b = plan->event->broker;
+    const struct image_directory *own = image_replica_directory(b, plan->now);
+    if (own != NULL && plan_fate(plan) == DIRECTORY_LOST) {
         plan_set_directory(e, plan, b->id, &UUID_ZERO);
     } else if (own != NULL && b->n_directories == 1) {
         plan_set_directory(e, plan, b->id, &own->id);
@@ -82,7 +84,9 @@ static void plan_follow_directory(struct elector *e, struct plan *plan,
                                   const struct image_broker *b, bool online)
 {
     if (!online) {
-        plan_drop_replica(e, plan, b->id);
+        plan_remove(e, plan, b->id, ISR_EXIT_OFFLINE);
+        plan_update_eligible(e, plan);
+        plan_elect(e, plan);
     } else if (plan->leader == NO_LEADER) {
         plan_elect(e, plan);
     }
@@ -90,17 +94,18 @@ static void plan_follow_directory(struct elector *e, struct plan *plan,
 }
 
 /* An unassigned replica that is in sync stays so, until the broker assigns it. */
-void elector_change_directories(struct elector *e)
+void elector_change_directories(struct elector *e, const struct elector_directories *directories)
 {
-    const struct image_broker *b = e->directories.broker;
+    const struct image_broker *b = directories->broker;
     for (size_t t = 0; t < image_topic_count(e->image); t++) {
         const struct image_topic *topic = image_topic_at(e->image, t);
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct image_partition *p = &topic->partitions[i];
             if (image_has(p->replicas, p->n_replicas, b->id)) {
                 struct plan plan = plan_for(e, topic, i);
-                bool online = image_replica_directory(b, p) == NULL ||
-                              plan_fate(e, &plan) == DIRECTORY_ONLINE;
+                plan.event = directories;
+                bool online =
+                    image_replica_directory(b, p) == NULL || plan_fate(&plan) == DIRECTORY_ONLINE;
                 plan_follow_directory(e, &plan, b, online);
             }
         }
@@ -116,8 +121,10 @@ void elector_assign(struct elector *e, const struct image_topic *topic, int32_t 
     plan_set_directory(e, &plan, broker->id, &directory->id);
     plan.bump_leader_epoch = before != NULL && before != directory;
     if (is_empty) {
-        plan_drop_replica(e, &plan, broker->id);
-        elector_drop(&plan.elr, broker->id);
+        check(plan.leader != broker->id);
+        plan_remove(e, &plan, broker->id, ISR_EXIT_INCOMPLETE);
+        plan_update_eligible(e, &plan);
+        plan_elect(e, &plan);
         elector_propose(e, &plan);
     } else {
         plan_follow_directory(e, &plan, broker, !directory->offline);

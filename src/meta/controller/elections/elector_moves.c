@@ -1,7 +1,7 @@
 /* The steps of a reassignment, and the evacuation of leaders.
  *
  * A move adds the new replicas at once. When all of them are in sync the old ones are removed, each
- * after it has learned that it no longer leads; elector_reassign() explains why. Every change of
+ * after it has learned that it no longer leads; elector_isr.c explains why. Every change of
  * the in-sync set or the leader checks whether a move can finish. */
 #include "elector_plan.h"
 
@@ -42,39 +42,28 @@ static struct move *move_of(struct elector *e, const struct image_partition *now
     return m;
 }
 
-bool plan_may_think_it_leads(const struct elector *e, const struct plan *plan, int32_t id)
-{
-    for (size_t i = 0; i < e->n_applied; i++) {
-        if (e->applied[i].broker == id) {
-            return elector_serves(e, id) &&
-                   (plan->now->leader == id || e->applied[i].index < plan->now->led_since);
-        }
-    }
-    return false;
-}
-
-/* Removes replicas as soon as none of them can consider itself the leader. */
+/* Removes the replicas together, as soon as none of them may still serve as the leader. */
 static void elector_retire(struct elector *e, struct plan *plan, const struct elector_set *ids)
 {
     struct elector_set stay = without(&plan->isr, ids);
     int32_t successor = plan_first_serving(e, plan, &stay);
-    bool waits = false;
+    enum isr_exit reason =
+        successor == NO_LEADER && plan->unclean_allowed ? ISR_EXIT_UNCLEAN : ISR_EXIT_MOVED;
     for (unsigned i = 0; i < ids->n; i++) {
-        waits = waits || plan_may_think_it_leads(e, plan, ids->ids[i]);
-    }
-    if (!waits || successor == NO_LEADER) {
-        /* Remove the replicas from all sets, and elect another leader if necessary. */
-        elector_drop_all(&plan->move->replicas, ids);
-        elector_drop_all(&plan->isr, ids);
-        elector_drop_all(&plan->elr, ids);
-        plan->move->adding.n = plan->move->removing.n = 0;
-        if (has(ids, plan->leader) || plan->leader == NO_LEADER) {
-            plan_elect(e, plan);
+        if (plan_must_keep(e, plan, ids->ids[i], reason)) {
+            e->outcome.awaits_former_leader = true;
+            plan->leader = has(ids, plan->leader) ? successor : plan->leader;
+            return;
         }
-        return;
     }
-    e->hands_over = true;
-    plan->leader = has(ids, plan->leader) ? successor : plan->leader;
+    for (unsigned i = 0; i < ids->n; i++) {
+        plan_remove(e, plan, ids->ids[i], reason);
+    }
+    elector_drop_all(&plan->move->replicas, ids);
+    plan->move->adding.n = plan->move->removing.n = 0;
+    if (has(ids, plan->leader) || plan->leader == NO_LEADER) {
+        plan_elect(e, plan);
+    }
 }
 
 /* A move can finish when all new replicas are in sync, one of the remaining replicas can lead, and
@@ -143,17 +132,17 @@ void elector_evacuate_leaders(struct elector *e, size_t max)
 
 /* A move that an operator has started stays the operator's, even if the controller has to change
  * it. */
-static int8_t move_owner(const struct elector *e, const struct image_partition *now)
+static int8_t move_owner(enum move_origin origin, const struct image_partition *now)
 {
     bool moves = now->n_adding + now->n_removing > 0;
-    return !e->own_moves ? 0 : moves ? MOVER_STAYS : 1;
+    return origin == MOVE_BY_OPERATOR ? 0 : moves ? MOVER_STAYS : 1;
 }
 
 void elector_reassign(struct elector *e, const struct image_topic *topic, int32_t partition,
-                      const int32_t *replicas, int32_t n)
+                      const int32_t *replicas, int32_t n, enum move_origin origin)
 {
     struct plan plan = plan_for(e, topic, partition);
-    plan.own_move = move_owner(e, plan.now);
+    plan.own_move = move_owner(origin, plan.now);
     struct elector_set target = set_of(replicas, (unsigned)n);
     struct elector_set now = set_of(plan.now->replicas, plan.now->n_replicas);
     struct move *m = plan.move = move_of(e, plan.now);
@@ -185,7 +174,7 @@ enum kafka_error elector_cancel_move(struct elector *e, const struct image_topic
         return KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
     }
     plan.move = move_of(e, plan.now);
-    plan.own_move = move_owner(e, plan.now);
+    plan.own_move = move_owner(MOVE_BY_OPERATOR, plan.now);
     struct elector_set departing = plan.move->adding;
 
     /* The replicas that were being added are now removed, and come last in preference until

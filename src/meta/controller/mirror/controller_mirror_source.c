@@ -73,14 +73,12 @@ static void finding_add_partitions(struct finding *f, struct command_create_part
     decision_add_part(f->d, COMMAND_CREATE_PARTITIONS, f->item, command);
 }
 
-/* Only a recopy deletes a topic that is still mirrored. */
 static bool finding_is_recopied(const struct finding *f)
 {
     for (size_t i = 0; f->d->level >= LEVEL_OF_RECOPYING && i < image_kept_count(f->c->image);
          i++) {
         const struct image_topic *kept = image_kept_at(f->c->image, i);
-        if (kept->mirror_state != MIRROR_NONE && kept->mirror_state < MIRROR_STOPPING &&
-            text_is(f->source->name, kept->name)) {
+        if (kept_was_recopied(kept) && text_is(f->source->name, kept->name)) {
             return true;
         }
     }

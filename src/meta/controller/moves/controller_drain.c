@@ -262,7 +262,7 @@ bool controller_check_duty(struct controller *c, struct decision *d,
     if (asked->type != IMAGE_BROKER) {
         return true;
     }
-    c->balance_soon = true; /* the leaders may need rebalancing */
+    c->balance.is_wanted = true; /* the leaders may need rebalancing */
     for (unsigned i = 0; i < countof(DUTY_SETTINGS); i++) {
         const char *name = config_broker_setting(DUTY_SETTINGS[i].setting)->name;
         if (duty_change(changes, DUTY_SETTINGS[i].setting) == NULL) {

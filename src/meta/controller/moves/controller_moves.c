@@ -22,24 +22,25 @@ void controller_move(struct controller *c, struct decision *d)
 {
     enum { CHANGES_MAX = 1000 };
     struct elector e;
-    if (!c->moves || d->level < LEVEL_OF_MOVES) {
+    if (c->moves.scan != SCAN_DUE || d->level < LEVEL_OF_MOVES) {
         return;
     }
     controller_elector(c, d, &e);
-    e.own_moves = true;
     elector_evacuate_leaders(&e, CHANGES_MAX);
     if (e.n == 0 && image_reassignment_count(c->image) > 0) {
         finish_moves(c, &e);
     }
-    c->moves = e.n > 0; /* scan again once these changes are applied */
+    bool has_more = e.n > 0; /* scan again once these changes are applied */
     if (e.n == 0) {
         struct moves *moves = arena_zalloc(d->arena, sizeof *moves);
         moves_plan(c, &e, moves);
         for (size_t i = 0; i < moves->n; i++) {
             const struct next_move *next = &moves->next[i];
-            elector_reassign(&e, next->topic, next->partition, next->replicas, next->n);
+            elector_reassign(&e, next->topic, next->partition, next->replicas, next->n,
+                             MOVE_BY_CONTROLLER);
         }
         d->moves = moves;
     }
+    c->moves.scan = scan_state_after(&e, has_more);
     controller_add_changes(c, d, &e);
 }

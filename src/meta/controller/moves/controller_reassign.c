@@ -63,7 +63,8 @@ static enum kafka_error move_one(struct controller *c, struct arena *arena, stru
     if (*ret_message != NULL) {
         return KAFKA_POLICY_VIOLATION;
     }
-    elector_reassign(e, topic, asked->partition, asked->replicas, asked->n_replicas);
+    elector_reassign(e, topic, asked->partition, asked->replicas, asked->n_replicas,
+                     MOVE_BY_OPERATOR);
     return KAFKA_NONE;
 }
 
@@ -103,7 +104,7 @@ enum decide_result decide_reassign(struct controller *c, const void *in, struct 
         move_topic(c, &e, request, &request->topics[t], d, &r->topics[t]);
     }
     e.n = repeats ? 0 : e.n;
-    c->balance_soon |= e.n > 0; /* the preferred leaders may have changed */
+    c->balance.is_wanted |= e.n > 0; /* the preferred leaders may have changed */
     decision_add_changes(d, 0, &e);
     return DECIDE_DONE;
 }

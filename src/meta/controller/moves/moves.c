@@ -63,9 +63,9 @@ static bool too_many_are_absent(const struct move_brokers *m)
 static void note_absent(struct planner *p)
 {
     const struct controller *c = p->c;
-    p->out->too_many_absent = c->n_overdue > 0 && too_many_are_absent(&p->brokers);
-    for (size_t i = 0; i < c->n_overdue && !p->out->too_many_absent; i++) {
-        struct move_broker *broker = move_brokers_find(&p->brokers, c->overdue[i]);
+    p->out->too_many_absent = c->moves.n_overdue > 0 && too_many_are_absent(&p->brokers);
+    for (size_t i = 0; i < c->moves.n_overdue && !p->out->too_many_absent; i++) {
+        struct move_broker *broker = move_brokers_find(&p->brokers, c->moves.overdue[i]);
         if (broker != NULL && !broker->serves && broker->leave_reason == MOVE_NONE) {
             broker->leave_reason = MOVE_ABSENT;
         }

@@ -234,9 +234,11 @@ static void decide_configs_add_command(struct controller *c, struct decision *d,
     bool adds = false;
     for (size_t i = 0; i < changes->n; i++) {
         adds |= changes->items[i].value.data != NULL;
-        c->balance_soon |= leader_racks_depend_on(changes->items[i].name);
+        c->balance.is_wanted |= leader_racks_depend_on(changes->items[i].name);
         /* With this change, replicas may become electable. */
-        c->election_due |= text_is(changes->items[i].name, "unclean.leader.election.enable");
+        if (text_is(changes->items[i].name, "unclean.leader.election.enable")) {
+            controller_want_election(c);
+        }
         command.changes[command.n_changes++] =
             (struct command_change_configs_change){ .name = changes->items[i].name,
                                                     .value = changes->items[i].value };

@@ -1,12 +1,14 @@
 /* The controller's part in kept data: it turns a request to create a topic with UNDELETE_CONFIG
- * into that of the deleted topic, moves a topic that has taken the name aside, and records when a
- * retention is lowered. */
+ * into that of a restore, moves a topic that has taken the name aside, and records when a retention
+ * is lowered. */
 #include "meta/controller/controller.h"
 
+#include "controller_policy.h"
 #include "meta/controller/mirror/controller_mirror.h"
 
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/displaced.h>
+#include <chronik/meta/stray_restore.h>
 #include <inttypes.h>
 
 /* ---- restores ---------------------------------------------------------------------------------*/
@@ -71,12 +73,48 @@ static void undelete_record_ends(struct decision *d, const struct image_topic *d
     }
 }
 
+/* Returns false unless the request has UNDELETE_LOGS. An invalid retention stays, to be refused. */
+static bool undelete_prepare_logs(const struct controller *c, struct decision *d,
+                                  struct meta_create_topics_request_topic *topic)
+{
+    struct meta_create_topics_request_config *configs =
+        arena_zalloc_array(d->arena, (size_t)topic->n_configs, sizeof *configs);
+    int32_t n = 0;
+    for (int32_t i = 0; i < topic->n_configs; i++) {
+        if (!text_is(topic->configs[i].name, UNDELETE_CONFIG) ||
+            !text_is(topic->configs[i].value, UNDELETE_LOGS)) {
+            configs[n++] = topic->configs[i];
+        }
+    }
+    if (n == topic->n_configs || topic_name_is_internal(topic->name)) {
+        return false;
+    }
+    for (int32_t i = 0; i < n; i++) {
+        bool is_time = text_is(configs[i].name, "retention.ms");
+        int64_t needed;
+        if ((is_time || text_is(configs[i].name, "retention.bytes")) &&
+            text_to_i64(configs[i].value, &needed) && needed >= 0) {
+            int64_t limit = controller_policy_fit_retention(
+                c, topic, is_time ? TOPIC_POLICY_RETENTION_MS : TOPIC_POLICY_RETENTION_BYTES,
+                needed);
+            configs[i].value = arena_printf(d->arena, "%" PRId64, limit);
+        }
+    }
+    topic->configs = configs;
+    topic->n_configs = n;
+    return true;
+}
+
 bool controller_find_deleted(const struct controller *c, struct decision *d,
                              struct meta_create_topics_request_topic *topic,
                              struct command_create_partitions_made *made,
                              struct meta_create_topics_response_topic *out,
                              const struct image_topic **ret_deleted)
 {
+    if (d->level >= LEVEL_OF_CHECKED_RESTORES && undelete_prepare_logs(c, d, topic)) {
+        made->restored_from = restore_logs_id();
+        return true;
+    }
     if (topic->n_configs != 1 || !text_is(topic->configs[0].name, UNDELETE_CONFIG)) {
         return true;
     }

@@ -171,6 +171,38 @@ static const char *policy_check_creation(const struct controller *c, struct aren
                              : policy_check_bounds(c, arena, made->name, former, &before, &after);
 }
 
+int64_t controller_policy_fit_retention(const struct controller *c,
+                                        const struct meta_create_topics_request_topic *asked,
+                                        enum topic_policy_range range, int64_t needed)
+{
+    const struct config_layers layers = controller_layers(c);
+    bool is_time = range == TOPIC_POLICY_RETENTION_MS, has_budget = false;
+    bool has_bounds = !asked->skips_policy && !topic_policy_exempts(&layers, asked->name);
+    int64_t low =
+        config_number(&layers, is_time ? SETTING_CHRONIK_TOPIC_POLICY_MIN_RETENTION_MS
+                                       : SETTING_CHRONIK_TOPIC_POLICY_MIN_RETENTION_BYTES);
+    uint64_t high = /* as an unsigned number, "unlimited" is the highest value */
+        (uint64_t)config_number(&layers, is_time
+                                             ? SETTING_CHRONIK_TOPIC_POLICY_MAX_RETENTION_MS
+                                             : SETTING_CHRONIK_TOPIC_POLICY_MAX_RETENTION_BYTES);
+    struct prefix_policy policy = { 0 };
+    while (image_next_policy(c->image, asked->name, &policy)) {
+        int64_t min = -1, max = -1, budget = -1;
+        const char *min_rule = is_time ? "min.retention.ms" : "min.retention.bytes";
+        const char *max_rule = is_time ? "max.retention.ms" : "max.retention.bytes";
+        text_to_i64(image_config(policy.rules, text_of(min_rule)), &min);
+        text_to_i64(image_config(policy.rules, text_of(max_rule)), &max);
+        text_to_i64(image_config(policy.rules, text_of(POLICY_BUDGET_BYTES)), &budget);
+        low = max_i64(low, min);
+        high = min_u64(high, (uint64_t)max);
+        has_budget |= !is_time && budget >= 0;
+    }
+    if (has_budget) {
+        return has_bounds ? max_i64(needed, low) : needed;
+    }
+    return has_bounds && high <= INT64_MAX ? max_i64(needed, (int64_t)high) : -1;
+}
+
 /* An older node asks for a dead-letter queue without `skips_policy`, and drops the letters if it is
  * refused. No client can imitate that request, because a client's request names its user. */
 static bool policy_is_queue_of_older_node(const struct decision *d,

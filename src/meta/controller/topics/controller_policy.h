@@ -35,6 +35,13 @@ bool decide_policy_allows_configs(const struct controller *c, struct decision *d
                                   struct meta_change_configs_response_resource *out,
                                   struct topic_use *ret_growth);
 
+/* Returns the retention.ms or retention.bytes of a topic for restored records: the highest value
+ * that the policies allow, or under a budget the lowest value. The result is -1 or at least
+ * `needed`, so it may still violate a policy. */
+int64_t controller_policy_fit_retention(const struct controller *c,
+                                        const struct meta_create_topics_request_topic *asked,
+                                        enum topic_policy_range range, int64_t needed);
+
 /* Counts an accepted item against the topic's budgets, for the request's later items. */
 void decide_policy_charge(const struct controller *c, struct decision *d, struct text topic,
                           struct topic_use growth);

@@ -4,13 +4,9 @@
 #include "meta/controller/controller.h"
 
 #include <chronik/meta/adoption.h>
+#include <chronik/meta/deletes_more.h>
 
-enum { PROTECTED_SETTINGS = 4 };
-
-static bool protection_limit_is_lower(int64_t after, int64_t before)
-{
-    return after >= 0 && (before < 0 || after < before);
-}
+enum { PROTECTED_SETTINGS = DELETING_SETTINGS + 1 /* remote.storage.enable */ };
 
 /* Applies the changes to one of the layers, and lists the topic settings that keep less then. */
 static size_t protection_find_lowered(struct config_layers *layers,
@@ -18,26 +14,17 @@ static size_t protection_find_lowered(struct config_layers *layers,
                                       const struct config_changes *changes,
                                       const char *names[PROTECTED_SETTINGS])
 {
+    const struct config_layers present = *layers;
     const struct image_configs *own = *layer;
     struct image_configs changed = config_set_changed(own, changes);
     struct topic_config before, after;
     topic_config_resolve(layers, &before);
     *layer = &changed;
     topic_config_resolve(layers, &after);
+    size_t n = layers_delete_more(&present, layers, DELETES_RECORDS, names);
     *layer = own;
     config_set_release(&changed);
 
-    size_t n = 0;
-    if (protection_limit_is_lower(after.log.retention_ms, before.log.retention_ms)) {
-        names[n++] = "retention.ms";
-    }
-    if (protection_limit_is_lower(after.log.retention_bytes, before.log.retention_bytes)) {
-        names[n++] = "retention.bytes";
-    }
-    if ((after.log.delete_old && !before.log.delete_old) ||
-        (after.log.compact && !before.log.compact)) {
-        names[n++] = "cleanup.policy";
-    }
     bool may_need_bucket = before.tiering.enabled ||
                            (before.tiering.fetch_on_disable && !before.tiering.delete_on_disable);
     if (may_need_bucket && !after.tiering.enabled &&

@@ -461,7 +461,7 @@ static void create_topic(struct creation *k, int32_t item,
                                                        .partitions = partitions,
                                                        .n_partitions = out->partitions };
     decision_add(k->d, COMMAND_CREATE_PARTITIONS, item, &command);
-    k->c->balance_soon |= topic->n_assignments > 0 && k->placement.leader_racks.len > 0;
+    k->c->balance.is_wanted |= topic->n_assignments > 0 && k->placement.leader_racks.len > 0;
     if (deleted != NULL && !uuid_is_zero(&made.remote_id)) {
         controller_undelete_mirrored(k->d, deleted, out->id);
     }
@@ -688,7 +688,7 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
                                                        .n_partitions =
                                                            topic->count - now->n_partitions };
     decision_add(d, COMMAND_CREATE_PARTITIONS, item, &command);
-    c->balance_soon |= topic->n_assignments > 0 && placement->leader_racks.len > 0;
+    c->balance.is_wanted |= topic->n_assignments > 0 && placement->leader_racks.len > 0;
 }
 
 enum decide_result decide_create_partitions(struct controller *c, const void *in,

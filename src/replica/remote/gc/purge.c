@@ -8,6 +8,8 @@
  * The same broker deletes the bundles of clusters that were taken over. */
 #include "replica/remote/internal.h"
 
+#include <chronik/meta/kept.h>
+
 static bool purge_is_garbage(struct sweep *sweep, struct text name)
 {
     (void)name;
@@ -159,7 +161,8 @@ void purge_tick(struct remote_storage *storage)
         const struct image_topic *deleted = image_deleted_at(image, i);
         struct purged_topic *topic = &purge->topics[i];
         if (now_ns < topic->next_ns ||
-            (!deleted->is_purging && topic->waited_ns < storage->config.undelete_ns)) {
+            (!deleted->is_purging && (topic->waited_ns < storage->config.undelete_ns ||
+                                      image_kept_awaits_refill(image, deleted)))) {
             continue;
         }
         if (!deleted->is_purging || topic->is_empty) {

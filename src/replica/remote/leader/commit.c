@@ -219,7 +219,8 @@ bool commit_applied(struct remote_leader *leader)
 static int64_t commit_start(const struct remote_leader *leader)
 {
     const struct remote_partition *rp = leader->rp;
-    int64_t start = max_i64(rp->range.start, leader->wanted_start);
+    bool waits = loss_start_gives_up_gap(leader, leader->wanted_start);
+    int64_t start = max_i64(rp->range.start, waits ? 0 : leader->wanted_start);
     return rp->log == NULL || leader_is_in_gap(leader) ? start
                                                        : max_i64(start, log_start_offset(rp->log));
 }
@@ -509,13 +510,14 @@ static bool commit_expire(struct remote_leader *leader, int64_t now_ms, uint64_t
     struct remote_partition *rp = leader->rp;
     const struct manifest *manifest = remote_manifest(rp);
     struct segment_run run;
+    bool is_from_start = *start == rp->range.start;
     while (manifest != NULL && manifest_run(rp, manifest, *start, &run) == 0) {
         uint64_t bytes = local_bytes + commit_bytes_from(manifest, &run);
         for (size_t i = run.i; i < run.n; i++) {
             const struct remote_segment *segment = &run.segments[i];
             bytes -= segment->bytes;
             if (!commit_is_too_old(rp, now_ms, remote_segment_time(segment)) && bytes < limit) {
-                leader->first_bytes = segment->bytes;
+                leader->first_bytes = is_from_start ? segment->bytes : 0;
                 return true;
             }
             *start = segment->name.end;
@@ -528,37 +530,72 @@ static bool commit_expire(struct remote_leader *leader, int64_t now_ms, uint64_t
 }
 
 /* Rule T9. The size counts the bucket up to the range's end, and the disk from there on; of a
- * topic that the disks keep whole, only the disk. Returns
- * false if it has to continue after a download. */
-static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
+ * topic that the disks keep whole, only the disk. */
+bool remote_find_expired(struct remote_partition *rp, int64_t now_ms, int64_t *start)
 {
-    struct remote_partition *rp = leader->rp;
+    struct remote_leader *leader = rp->leader;
+    if (leader == NULL || rp->log == NULL) {
+        return false;
+    }
     const struct log_config *config = &rp->partition->topic->config.log;
-    struct log_limits limits = { now_ms, -1, config->retention_bytes, INT64_MAX, false };
+    struct log_limits limits = {
+        .now_ms = now_ms, .bytes = config->retention_bytes, .from = *start, .below = INT64_MAX
+    };
     uint64_t limit = config->retention_bytes >= 0 ? (uint64_t)config->retention_bytes : UINT64_MAX;
     uint64_t bytes = log_bytes_from(rp->log, rp->range.end);
     uint64_t all = bytes + (uint64_t)rp->range.bytes;
-    int64_t start = rp->range.start;
+    *start = max_i64(*start, rp->range.start);
     bool is_whole = remote_keeps_all(rp) && log_start_offset(rp->log) == log_local_start(rp->log);
-    bool is_due = !remote_keeps_all(rp) && rp->range.manifest > 0 &&
-                  (commit_is_too_old(rp, now_ms, rp->range.oldest_ms) ||
-                   all - min_u64(leader->first_bytes, all) >= limit);
-    bool is_done = !is_due || commit_expire(leader, now_ms, limit, bytes, &start);
-    limits.ms = is_whole || start == rp->range.end ? config->retention_ms : -1;
+    bool is_first = *start == rp->range.start; /* the range describes only its first segment */
+    bool is_due = !remote_keeps_all(rp) && rp->range.manifest > 0 && *start < rp->range.end &&
+                  (is_first ? commit_is_too_old(rp, now_ms, rp->range.oldest_ms) ||
+                                  all - min_u64(leader->first_bytes, all) >= limit
+                            : config->retention_ms >= 0 || all >= limit);
+    bool is_done = !is_due || commit_expire(leader, now_ms, limit, bytes, start);
+    limits.ms = is_whole || *start >= rp->range.end ? config->retention_ms : -1;
     int64_t local = log_expired_end(rp->log, &limits);
-    if (local > log_local_start(rp->log) && (is_whole || local >= rp->range.end)) {
-        start = local;
+    if (local > max_i64(log_local_start(rp->log), limits.from) &&
+        (is_whole || local >= rp->range.end)) {
+        *start = local;
     }
-    if (start > commit_start(leader)) {
-        diag_info(rp->storage->replicas->diag, DIAG_STORE,
-                  "segments deleted on disks and in the bucket: beyond retention.ms or "
-                  "retention.bytes topic=%s "
-                  "partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
-                  rp->partition->topic->name, rp->partition->index, rp->range.start, start - 1);
-        check(start <= max_i64(rp->range.end, local)); /* rule T9 */
-        if (!kept_expire_records(rp->partition, start)) {
-            leader->wanted_start = start;
-        }
+    check(*start <= max_i64(rp->range.end, local)); /* rule T9 */
+    return is_done;
+}
+
+int64_t remote_segment_end(struct remote_partition *rp, int64_t offset)
+{
+    if (remote_range(rp) == NULL || remote_keeps_all(rp) || offset < rp->range.start ||
+        offset >= rp->range.end) {
+        return -1;
+    }
+    const struct manifest *manifest = remote_manifest(rp);
+    struct segment_run run;
+    bool is_found =
+        manifest != NULL && manifest_run(rp, manifest, offset, &run) == 0 && run.i < run.n;
+    return is_found ? run.segments[run.i].name.end : -1;
+}
+
+/* Hidden records do not count (rule H5). Returns false if it has to continue after a download. */
+static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
+{
+    struct remote_partition *rp = leader->rp;
+    int64_t visible = log_hidden_end(rp->log);
+    int64_t from = max_i64(rp->range.start, visible), start = from, stored = rp->range.start;
+    bool is_done = remote_find_expired(rp, now_ms, &start);
+    if (start <= max_i64(max_i64(commit_start(leader), leader->wanted_start), from) ||
+        hidden_is_moving(rp->partition)) {
+        return is_done;
+    }
+    if (stored < visible && !remote_find_expired(rp, now_ms, &stored)) {
+        return false;
+    }
+    diag_info(rp->storage->replicas->diag, DIAG_STORE,
+              "segments deleted on disks and in the bucket: beyond retention.ms or "
+              "retention.bytes topic=%s "
+              "partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
+              rp->partition->topic->name, rp->partition->index, from, start - 1);
+    if (!kept_expire_records(rp->partition, start, stored < visible)) {
+        leader->wanted_start = start;
     }
     return is_done;
 }

@@ -6,6 +6,7 @@
 #include "leader_internal.h"
 
 #include <chronik/meta/features.h>
+#include <chronik/meta/stray_restore.h>
 #include <chronik/replica/kept_range.h>
 #include <chronik/replica/trusted_clock.h>
 
@@ -24,11 +25,23 @@ void kept_range_extend(struct partition *p, int64_t offset)
     }
 }
 
+bool kept_range_hold(struct partition *p)
+{
+    struct remote_leader *leader = p->remote != NULL ? p->remote->leader : NULL;
+    if (leader != NULL) {
+        int64_t lacking_ms = max_i64(STRAY_HOLD_MIN_MS - kept_range_ends_ms(p->replicas, 0), 0);
+        leader->held_ms = kept_now_ms(p->replicas) + lacking_ms;
+        remote_wake(p->remote);
+    }
+    return leader != NULL;
+}
+
 bool kept_range_drop(struct partition *p)
 {
     struct remote_leader *leader = p->remote != NULL ? p->remote->leader : NULL;
     if (leader != NULL) {
         leader->dropped_end = p->remote->range.kept_end;
+        leader->held_ms = 0;
         remote_wake(p->remote);
     }
     return leader != NULL;
@@ -39,16 +52,17 @@ static int64_t kept_range_start(const struct remote_leader *leader)
 {
     const struct image_remote *range = &leader->rp->range;
     const struct replicas *r = leader->rp->storage->replicas;
-    bool has_expired =
-        r->trusted_clock != NULL && replicas_may_delete(r) &&
-        trusted_clock_ms(r->trusted_clock) >= kept_range_ends_ms(r, range->kept_first_ms);
+    int64_t ends_ms = kept_range_ends_ms(r, max_i64(range->kept_first_ms, leader->held_ms));
+    bool has_expired = r->trusted_clock != NULL && replicas_may_delete(r) &&
+                       trusted_clock_ms(r->trusted_clock) >= ends_ms;
     return max_i64(has_expired ? range->kept_middle : range->kept_start, leader->dropped_end);
 }
 
 bool kept_range_is_due(const struct remote_leader *leader)
 {
     const struct image_remote *range = &leader->rp->range;
-    return kept_range_exists(range) && kept_range_start(leader) > range->kept_start;
+    return kept_range_exists(range) &&
+           (kept_range_start(leader) > range->kept_start || leader->held_ms > range->kept_first_ms);
 }
 
 /* Estimates the bytes of `n` records among `of` records. */
@@ -68,7 +82,8 @@ void kept_range_follow(const struct remote_leader *leader, struct image_remote *
         range->kept_start = start;
         range->kept_middle = has_first ? old->kept_middle : old->kept_end;
         range->kept_end = old->kept_end;
-        range->kept_first_ms = has_first ? old->kept_first_ms : old->kept_last_ms;
+        range->kept_first_ms =
+            max_i64(has_first ? old->kept_first_ms : old->kept_last_ms, leader->held_ms);
         range->kept_last_ms = old->kept_last_ms;
         range->kept_bytes = kept_range_share(old->kept_bytes, old->kept_end - start,
                                              old->kept_end - old->kept_start);

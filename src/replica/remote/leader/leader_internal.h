@@ -166,6 +166,7 @@ struct remote_leader {
 
     int64_t kept_below;        /* the records below it get a grace period when the start passes */
     int64_t dropped_end;       /* an operator has dropped the kept records that end there */
+    int64_t held_ms;           /* a restore has moved the grace period's beginning to this time */
     struct kept_read *reading; /* of kept records; or NULL */
 };
 
@@ -253,6 +254,10 @@ void loss_step(struct remote_leader *leader);
 /* Returns true if the log begins above the range's end, and a member of the ISR has or may have
  * records from between. An upload would give those records up. */
 bool loss_awaits_gap(const struct remote_leader *leader);
+
+/* Returns true if that start would empty the range, so that the log start offset would jump to the
+ * local start, past records that a follower has or may have (rule T18). */
+bool loss_start_gives_up_gap(const struct remote_leader *leader, int64_t start);
 
 /* Returns true if a member of the ISR begins above the offset. Until the bucket has that offset,
  * the member would hand the partition over after each election. */

@@ -39,6 +39,15 @@ bool loss_find(const struct remote_leader *leader, struct remote_name *ret_name,
     return true;
 }
 
+bool remote_start_ends_loss(const struct remote_partition *rp, int64_t offset)
+{
+    struct remote_name name;
+    int64_t from, end;
+    return rp != NULL && rp->leader != NULL &&
+           (leader_is_in_gap(rp->leader) ||
+            (loss_find(rp->leader, &name, &from, &end) && from < min_i64(end, offset)));
+}
+
 /* A leader that skips refuses all fetches, so no follower can join the ISR. The offsets of those
  * fetches still show which follower has more of the range. A follower that has skipped or dropped
  * the range has a high offset, but none of the records. */
@@ -118,6 +127,16 @@ static struct remote_loss loss_judge_gap(const struct remote_leader *leader)
         return (struct remote_loss){ .state = REMOTE_LOSS_NONE };
     }
     return loss_judge(rp, rp->range.end, log_local_start(rp->log));
+}
+
+bool loss_start_gives_up_gap(const struct remote_leader *leader, int64_t start)
+{
+    const struct remote_partition *rp = leader->rp;
+    if (rp->log == NULL || rp->range.manifest == 0 || start < rp->range.end) {
+        return false;
+    }
+    enum remote_loss_state state = loss_judge(rp, start, log_local_start(rp->log)).state;
+    return state == REMOTE_LOSS_HEALING || state == REMOTE_LOSS_UNDECIDED;
 }
 
 bool loss_follower_lacks(const struct remote_leader *leader, int64_t offset)

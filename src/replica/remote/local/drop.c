@@ -29,6 +29,7 @@ void drop_step(struct remote_partition *rp)
     if (expired > before) {
         limits.below = verify_up_to(rp, expired);
         log_drop_local(rp->log, &limits);
+        check(log_local_start(rp->log) <= max_i64(before, limits.below)); /* rule T18 */
     }
     check(log_local_start(rp->log) <= max_i64(before, rp->range.end)); /* rule T3 */
 }

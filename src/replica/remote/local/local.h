@@ -23,6 +23,7 @@ struct remote_restart {
 struct remote_verify {
     int64_t from, end;
     uint64_t shown_ns;
+    int64_t searched;                /* the gaps below this offset are kept (verify_keep_gaps()) */
     struct verified_object *objects; /* of the running pass; else NULL */
     size_t n_objects, next;
     int64_t target; /* of that pass */
@@ -31,11 +32,16 @@ struct remote_verify {
     struct list link; /* in storage->verify_queue */
 };
 
-/* verify.c. Returns the offset, at most `end`, below which the disk has no record that the bucket
- * has not shown recently. If that is below `end`, reads on and wakes the step. Needs an attached
- * log, and a range with a manifest that reaches `end`. */
+/* verify.c. Returns the offset, at most `end`, below which each record of the disk was deleted, has
+ * recently been shown by the bucket, or is kept in a stray (rule T18). If that is below `end`,
+ * reads on and wakes the step. Needs an attached log, and a range with a manifest that reaches
+ * `end`. */
 int64_t verify_up_to(struct remote_partition *rp, int64_t end);
 void verify_reset(struct remote_partition *rp);
+
+/* Keeps the log's records that the manifest omits in a stray, since the log may lose them without
+ * a drop (rule T18). Needs an attached log, and a range with a manifest. */
+void verify_keep_gaps(struct remote_partition *rp);
 
 /* Returns when the reads last made progress. While the partition only waits for its turn, the reads
  * of other partitions count. */

@@ -89,13 +89,14 @@ static bool removal_needs(const struct remote_removal *removal, const struct rem
     return max_i64(name->base, removal->from) < min_i64(name->end, removal->end);
 }
 
-/* Returns false if none of these segments is left to be read. */
+/* Returns false if none of these segments is left to be read. `from` stops at a gap. */
 static bool removal_read_next(struct remote_removal *removal, const struct remote_segment *segments,
                               size_t n)
 {
     while (removal->next_segment < n) {
         const struct remote_segment *segment = &segments[removal->next_segment++];
-        if (removal_needs(removal, &segment->name)) {
+        if (removal_needs(removal, &segment->name) && segment->name.base <= removal->from) {
+            removal->from = segment->name.end;
             removal_read(removal, segment->name, (uint64_t)segment->index_len + segment->bytes - 1,
                          1);
             return true;
@@ -139,7 +140,10 @@ static void removal_step(struct loop_task *task)
         }
     }
     if (!removal_read_next(removal, manifest->segments, manifest->n_segments)) {
-        removal_end(removal, 0);
+        bool has_gap = removal->from < min_i64(removal->end, manifest_end(manifest));
+        /* The range may have passed a gap since the manifest was read. */
+        int error = manifest_end(manifest) < min_i64(removal->end, range->end) ? -EAGAIN : 0;
+        removal_end(removal, has_gap ? -ENOENT : error); /* rule T18 */
     }
 }
 

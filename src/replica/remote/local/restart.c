@@ -46,6 +46,9 @@ static bool restart_is_needed(const struct remote_partition *rp)
 
 bool remote_may_lead(struct remote_partition *rp)
 {
+    if (!only_copy_permits_start(rp->partition, rp->range.start)) {
+        return false;
+    }
     rp->restart.is_wanted |= restart_is_needed(rp);
     if (!rp->restart.is_wanted && rp->log != NULL && rp->mode != REMOTE_OFF) {
         check(log_end(rp->log) >= restart_offset(rp)); /* rule T7 */
@@ -158,7 +161,11 @@ static void restart_truncate(struct remote_partition *rp)
     struct remote_restart *restart = &rp->restart;
     int64_t start = log_local_start(rp->log);
     if (restart->has_kept || (p->role == PARTITION_FOLLOWER && !restart_may_lose_committed(p))) {
-        if (log_truncate(rp->log, start, NULL, NULL) == 0) {
+        /* A cut inside the first segment would also shorten a stray's link to it (rule T18). */
+        bool spares_first = !restart->has_kept && p->only_copy.shares_segments;
+        int64_t cut =
+            spares_first ? min_i64(log_first_segment_end(rp->log), restart_offset(rp) - 1) : start;
+        if (log_truncate(rp->log, cut, NULL, NULL) == 0) {
             partition_truncated(p);
         }
         return;
@@ -205,6 +212,9 @@ static bool restart_may_drop(struct remote_partition *rp)
     struct remote_restart *restart = &rp->restart;
     const struct partition *p = rp->partition;
     int64_t start = log_local_start(rp->log), end = min_i64(log_end(rp->log), rp->range.end);
+    if (!only_copy_permits_start(rp->partition, rp->range.start)) {
+        return false;
+    }
     if (restart->has_kept || rp->range.manifest == 0 ||
         (!restart_may_have_diverged(p) && verify_up_to(rp, end) == end)) {
         return true;

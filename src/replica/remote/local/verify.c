@@ -2,7 +2,8 @@
  * records would need: the manifest, its leaves and the remote segments (rule T3).
  *
  * Unlike a list, a read never lags, and fails for an archived object. The last byte also shows that
- * an object is not truncated. A missing object is reported to the leader, which repairs it. */
+ * an object is not truncated. A missing object is reported to the leader, which repairs it. Records
+ * that the manifest does not list are kept in a stray instead (rule T18). */
 #include "replica/remote/internal.h"
 
 enum {
@@ -37,7 +38,7 @@ static void verify_end_pass(struct remote_partition *rp)
 void verify_reset(struct remote_partition *rp)
 {
     verify_end_pass(rp);
-    rp->verify.from = rp->verify.end = 0;
+    rp->verify.from = rp->verify.end = rp->verify.searched = 0;
 }
 
 /* The first failure may be that of an object which newer metadata no longer names. */
@@ -64,6 +65,7 @@ static void verify_arrived(struct bucket_request *req, const struct bucket_resul
     }
     bool is_last = verify->next == verify->n_objects;
     if (is_segment || is_last) {
+        check(!is_segment || name->base <= verify->end); /* rule T18 */
         verify->end = is_last ? verify->target : name->end;
         verify->shown_ns = remote_now(rp->storage);
         verify->backoff = (struct remote_backoff){ 0 };
@@ -77,7 +79,7 @@ static void verify_arrived(struct bucket_request *req, const struct bucket_resul
     }
 }
 
-/* A pass covers at most one run of the manifest. */
+/* A pass covers adjacent segments of one run of the manifest, or else the gap before them. */
 static void verify_begin_pass(struct remote_partition *rp, const struct manifest *manifest,
                               int64_t end)
 {
@@ -94,6 +96,20 @@ static void verify_begin_pass(struct remote_partition *rp, const struct manifest
     size_t last = min_u64(remote_segments_find(run.segments, run.n, end - 1),
                           min_u64(first + VERIFY_SEGMENTS_MAX, run.n) - 1);
     check(first <= last && last < run.n);
+    int64_t base = run.segments[first].name.base;
+    if (base > verify->end) {
+        if (only_copy_is_kept(rp->partition, verify->end, base)) {
+            verify->end = base;
+            verify->shown_ns = remote_now(rp->storage);
+            remote_wake(rp);
+        }
+        return;
+    }
+    for (size_t i = first; i < last; i++) {
+        if (run.segments[i + 1].name.base > run.segments[i].name.end) {
+            last = i;
+        }
+    }
     verify->target = min_i64(end, run.segments[last].name.end);
     verify->objects = mem_zalloc_array(3 + last - first, sizeof *verify->objects);
     verify->objects[n++].name = manifest->name;
@@ -113,6 +129,28 @@ static void verify_begin_pass(struct remote_partition *rp, const struct manifest
     remote_get(rp, &verify->req, &manifest->name, 0, 1, verify_arrived);
 }
 
+/* A gap begins before an unclean election, so other partitions need no manifest for this search. */
+void verify_keep_gaps(struct remote_partition *rp)
+{
+    struct partition *p = rp->partition;
+    const struct image_partition *state = partition_metadata(p);
+    int64_t at = max_i64(rp->verify.searched, max_i64(log_local_start(rp->log), rp->range.start));
+    if (state == NULL || !only_copy_may_have_been_off(p) || !rp->storage->is_matched ||
+        rp->range.on_hold) {
+        return;
+    }
+    while (at < min_i64(rp->range.end, log_end(rp->log)) &&
+           log_epoch_at(rp->log, at) < only_copy_election_epoch(state)) {
+        const struct manifest *manifest = remote_manifest(rp);
+        const struct remote_segment *segment = NULL;
+        if (manifest == NULL || manifest_segment(rp, manifest, at, &segment) != 0 ||
+            segment == NULL || !only_copy_is_kept(p, at, segment->name.base)) {
+            return;
+        }
+        rp->verify.searched = at = segment->name.end;
+    }
+}
+
 uint64_t verify_progress_ns(const struct remote_partition *rp)
 {
     bool is_hindered = rp->verify.backoff.n_failures > 0 || rp->current.error != 0 ||
@@ -128,6 +166,9 @@ int64_t verify_up_to(struct remote_partition *rp, int64_t end)
     int64_t from = max_i64(log_local_start(rp->log), rp->range.start);
     bool is_recent = now_ns - verify->shown_ns <= VERIFY_RECENT_TICKS * storage->config.tick_ns;
     check(end <= rp->range.end);
+    if (!only_copy_permits_start(rp->partition, rp->range.start)) {
+        return min_i64(log_local_start(rp->log), end);
+    }
     if (from < verify->from || (verify->end > from && !is_recent)) {
         verify_reset(rp);
     }
@@ -149,5 +190,5 @@ int64_t verify_up_to(struct remote_partition *rp, int64_t end)
     } else if (manifest_is_lost(&rp->current)) {
         verify_fail(rp, REMOTE_SUSPECT_MANIFEST);
     }
-    return verify->end;
+    return min_i64(verify->end, end);
 }

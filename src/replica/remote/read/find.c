@@ -58,7 +58,7 @@ static void search_end(struct remote_search *search, int error)
 static void search_reset(struct remote_search *search)
 {
     search->local_start = log_local_start(search->rp->log);
-    search->from = search->measured = log_start_offset(search->rp->log);
+    search->from = search->measured = log_visible_start(search->rp->log);
     search->largest = -1;
     search->wanted = search->find->timestamp;
     search->offset = search->timestamp = search->epoch = -1;
@@ -123,7 +123,7 @@ static int search_load_run(struct remote_search *search, const struct manifest *
     size_t i = manifest_find_leaf(manifest, offset);
     bool is_new = i < manifest->n_leaves && manifest->leaves[i].max_timestamp == INT64_MAX;
     int error = cache_run(search->rp, manifest, offset, ret_run);
-    if (is_new && offset > log_start_offset(search->rp->log)) {
+    if (is_new && offset > log_visible_start(search->rp->log)) {
         leaves_read_ahead(search->rp, manifest, offset);
     }
     return error;
@@ -252,10 +252,10 @@ static int search_run(struct remote_search *search)
         return -EINPROGRESS;
     }
     if (log_local_start(rp->log) != search->local_start ||
-        (search->wanted == INT64_MAX && log_start_offset(rp->log) > search->from)) {
+        (search->wanted == INT64_MAX && log_visible_start(rp->log) > search->from)) {
         search_reset(search);
     }
-    search->from = max_i64(search->from, log_start_offset(rp->log));
+    search->from = max_i64(search->from, log_visible_start(rp->log));
     while (search->offset < 0 && search->from < search->local_start) {
         const struct manifest *manifest;
         int error = cache_manifest(rp, &manifest);

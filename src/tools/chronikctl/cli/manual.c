@@ -127,7 +127,7 @@ void manual_put_markdown(const struct scripts *scripts, struct buf *out)
         "`chronikctl` administers a cluster of chronikd, or of Apache Kafka, from any machine that "
         "reaches a broker. This page is generated from `src/tools/chronikctl/cli/commands.def` by "
         "`ninja -C "
-        "build/release docs`.\n\n![chronikctl top](top.svg)\n");
+        "build/check docs`.\n\n![chronikctl top](top.svg)\n");
     manual_put_index(out);
     for (size_t i = 0; i < countof(SECTIONS); i++) {
         buf_printf(out, "\n## %s\n\n%s\n", SECTIONS[i].title, SECTIONS[i].text);

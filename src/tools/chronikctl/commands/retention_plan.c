@@ -3,10 +3,11 @@
 
 #include "settings.h"
 #include "tools/admin/requests.h"
+#include "tools/chronikctl/commands/storage/in_place.h"
 #include "tools/shell/units.h"
 
 #include <chronik/meta/acl.h>
-#include <chronik/meta/config.h>
+#include <chronik/meta/deletes_more.h>
 #include <inttypes.h>
 
 enum { PLAN_MS, PLAN_BYTES, PLAN_POLICY, PLAN_SETTINGS };
@@ -21,8 +22,9 @@ static const char *const PLAN_NAMES[PLAN_SETTINGS][2] = {
 
 struct expiry {
     struct text values[PLAN_SETTINGS]; /* after the change */
-    bool is_changed, is_lowered;
-    bool has_records;
+    unsigned ways;                     /* enum deletes_more */
+    bool is_changed;                   /* and retention applies after the change */
+    int64_t n_present;                 /* records before the change */
     int64_t ms, bytes;
     int64_t n_records, n_bytes;
     bool is_estimate;
@@ -44,13 +46,6 @@ static struct text expiry_new_value(struct ctl *ctl,
         }
     }
     return now->value;
-}
-
-/* The value -1 means no limit. */
-static bool expiry_is_lower(struct text value, struct text before)
-{
-    int64_t a, b;
-    return text_to_i64(value, &a) && text_to_i64(before, &b) && (uint64_t)a < (uint64_t)b;
 }
 
 /* Returns the limits by topic, or NULL. `changes` has one item or NULL for each setting. */
@@ -82,7 +77,8 @@ expiry_read_limits(struct ctl *ctl, const struct topics *topics, int8_t source,
                                               ? expiry_new_value(ctl, now, source, changes[setting])
                                               : now->value;
                 expiry->is_changed |= !text_equal(expiry->values[setting], now->value);
-                expiry->is_lowered |= expiry_is_lower(expiry->values[setting], now->value);
+                expiry->ways |=
+                    setting_deletes_more(now->name, now->value, expiry->values[setting]);
             }
         }
     }
@@ -91,6 +87,9 @@ expiry_read_limits(struct ctl *ctl, const struct topics *topics, int8_t source,
                              config_list_has(expiry->values[PLAN_POLICY], "delete") &&
                              text_to_i64(expiry->values[PLAN_MS], &expiry->ms) &&
                              text_to_i64(expiry->values[PLAN_BYTES], &expiry->bytes);
+        if (!expiry->is_changed) {
+            expiry->ms = expiry->bytes = -1;
+        }
     }
     return response != NULL ? all : NULL;
 }
@@ -111,7 +110,7 @@ static void expiry_ask(struct ctl *ctl, const struct topics *topics, struct expi
             expiry->n_records += copy->expired_records;
             expiry->n_bytes += copy->expired_bytes;
             expiry->is_estimate |= copy->is_estimate;
-            expiry->has_records |= copy->committed > copy->start;
+            expiry->n_present += max_i64(copy->committed - copy->start, 0);
         }
     }
     request->n_replicas = 0;
@@ -128,7 +127,8 @@ static void expiry_measure(struct ctl *ctl, const struct topics *topics, struct 
         int32_t node = topics->metadata->brokers[b].node_id;
         for (size_t i = 0; i < topics->n; i++) {
             const struct topic *topic = &topics->items[i];
-            for (int32_t p = 0; all[i].is_changed && p < topic->metadata->n_partitions; p++) {
+            bool matters = all[i].is_changed || (all[i].ways & DELETES_BY_COMPACTION) != 0;
+            for (int32_t p = 0; matters && p < topic->metadata->n_partitions; p++) {
                 int64_t since = topic->stats[p].since >= 0 ? topic->stats[p].since : INT64_MAX;
                 if (topic->metadata->partitions[p].leader_id != node) {
                     continue;
@@ -163,7 +163,7 @@ static const char *expiry_search_bucket(struct ctl *ctl, const struct topics *to
         return "at least ";
     }
     topics_find_time(&ctl->admin, &one, max_i64(loop_wall_ms(ctl->admin.loop) - expiry->ms, 0));
-    expiry->n_records = expiry->n_bytes = 0;
+    expiry->n_records = expiry->n_bytes = expiry->n_present = 0;
     expiry_measure(ctl, &one, expiry, true);
     return "about ";
 }
@@ -181,13 +181,43 @@ static void expiry_note(struct ctl *ctl, const char *subject, const char *qualif
 /* A retention is often lowered to free a full disk. */
 static void expiry_note_no_effect(struct ctl *ctl, const char *topic, const struct expiry *expiry)
 {
-    if (expiry->is_lowered && expiry->has_records && expiry->n_records == 0 &&
-        !expiry->is_estimate) {
+    if (expiry->is_changed && (expiry->ways & DELETES_BY_RETENTION) != 0 && expiry->n_present > 0 &&
+        expiry->n_records == 0 && !expiry->is_estimate) {
         ctl_note(ctl,
                  "%s: the new retention frees no space at once, because no whole segment expires. "
                  "To see what the deletion of all records would free: chronikctl topic trim "
                  "--before latest --plan %s%s",
                  topic, topic[0] == '-' ? "-- " : "", topic);
+    }
+}
+
+static void expiry_note_compacted(struct ctl *ctl, const char *subject, int64_t n_records)
+{
+    ctl_note(ctl,
+             "%s: the new cleanup.policy compacts %" PRId64 " records. Only the last record of "
+             "each key stays, and no record without a key. Compaction cannot be undone.",
+             subject, n_records);
+}
+
+static void expiry_note_compaction(struct ctl *ctl, const struct topics *topics,
+                                   const struct expiry *all)
+{
+    size_t n_topics = 0;
+    int64_t n_others = 0;
+    for (size_t i = 0; i < topics->n; i++) {
+        if ((all[i].ways & DELETES_BY_COMPACTION) == 0 || all[i].n_present == 0) {
+            continue;
+        }
+        if (n_topics++ < PLAN_TOPICS_NAMED) {
+            expiry_note_compacted(ctl, topics->items[i].name, all[i].n_present);
+        } else {
+            n_others += all[i].n_present;
+        }
+    }
+    if (n_topics > PLAN_TOPICS_NAMED) {
+        struct text subject =
+            arena_printf(&ctl->admin.arena, "%zu further topics", n_topics - PLAN_TOPICS_NAMED);
+        expiry_note_compacted(ctl, subject.data, n_others);
     }
 }
 
@@ -234,4 +264,9 @@ void retention_plan(struct ctl *ctl, const struct topics *topics, int8_t source,
             arena_printf(&ctl->admin.arena, "%zu further topics", n_losing - PLAN_TOPICS_NAMED);
         expiry_note(ctl, subject.data, others.is_estimate ? "about " : "", &others);
     }
+    if (n_losing > 0) {
+        in_place_note_undo(ctl, "set the retention back, and ",
+                           topics->n == 1 ? topics->items->name : NULL);
+    }
+    expiry_note_compaction(ctl, topics, all);
 }

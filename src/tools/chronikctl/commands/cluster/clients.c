@@ -154,6 +154,8 @@ static void clients_put_health(const struct connection_view *views, size_t n, st
     output_text(output, is_known && latest != NULL ? text_of(kafka_error_name(latest->last_error))
                                                    : TEXT_NULL);
     output_number(output, is_known ? throttled_ms : -1);
+    bool has_topic = is_known && latest != NULL && latest->last_error_topic.len > 0;
+    output_text(output, has_topic ? latest->last_error_topic : TEXT_NULL);
 }
 
 void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,

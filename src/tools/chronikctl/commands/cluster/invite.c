@@ -158,8 +158,9 @@ static bool invite_find_members(struct ctl *ctl, struct invitation *to)
 
 static void invite_print(const struct invitation *from, struct buf *out)
 {
-    buf_printf(out, "# To join this cluster with another machine: chronikd --join @THIS_FILE\n"
-                    "# It has the secret of the cluster. Delete it when it is no longer needed.\n");
+    buf_printf(out,
+               "# To join this cluster with another machine: chronikd --join @THIS_FILE\n"
+               "# Keep this secret file, and that flag, on every node, including the first.\n");
     properties_put(out, invite_setting(SETTING_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS),
                    text_part((char *)from->servers.data, from->servers.len));
     properties_put(out, invite_setting(SETTING_CLUSTER_ID), from->cluster_id);
@@ -177,6 +178,8 @@ static void invite_write(struct ctl *ctl, const struct invitation *from)
             ctl_fail(ctl, CTL_FAILED, "cannot write %s: %s", path, strerror(-error));
         } else {
             ctl_note(ctl, "%s: for chronikd --join @%s", path, path);
+            ctl_note(ctl, "keep the file and the flag on every node, including the first, so that "
+                          "a node that loses its disk rejoins");
             ctl->shell.has_printed = true;
         }
     } else if (ctl->output.json) {

@@ -66,10 +66,19 @@ bool cluster_view_put_checks(struct ctl *ctl, const struct cluster_view *view)
     return status_put_checks(ctl, view, NULL);
 }
 
+static const char WAITS_EMPTY[] = "its admission to a cluster, since it is empty";
+
+/* Returns the problem that status_find_serving() has described. */
+static enum problem status_problem_of_wait(const struct buf *fault)
+{
+    bool is_empty = memmem(fault->data, fault->len, WAITS_EMPTY, sizeof WAITS_EMPTY - 1) != NULL;
+    return is_empty ? PROBLEM_NODE_EMPTY : PROBLEM_NO_CONTROLLER;
+}
+
 /* A node that does not serve would hold Metadata until the timeout, but it answers DescribeHealth.
  * Asks the addresses in turn, and leaves the client at the first node that serves. If there is no
- * such node, `fault` describes a node that waits for a majority. Returns false after reporting
- * that no node responds. */
+ * such node, `fault` describes a node that waits for a majority, or that is empty. Returns false
+ * after reporting that no node responds. */
 static bool status_find_serving(struct ctl *ctl, struct buf *fault)
 {
     size_t first = 0;
@@ -93,7 +102,8 @@ static bool status_find_serving(struct ctl *ctl, struct buf *fault)
         } else if (call->at == first) {
             break;
         }
-        if (fault->len == 0 && text_starts_with(health->waiting_for, "a majority")) {
+        if (fault->len == 0 && (text_starts_with(health->waiting_for, "a majority") ||
+                                text_starts_with(health->waiting_for, WAITS_EMPTY))) {
             client_node_put_address(client_node_at(ctl->admin.client, call->at), fault);
             buf_printf(fault, " is running, and waits for %.*s", TEXT_ARG(health->waiting_for));
         }
@@ -114,7 +124,8 @@ static bool status_await_serving(struct ctl *ctl, struct buf *fault)
             is_noted = true;
             ctl_note(ctl, "waiting for the cluster to elect a controller");
         }
-        if (fault->len == 0 || !polling_pause(&polling)) {
+        if (fault->len == 0 || status_problem_of_wait(fault) == PROBLEM_NODE_EMPTY ||
+            !polling_pause(&polling)) {
             return fault->len == 0;
         }
     }
@@ -125,7 +136,7 @@ bool status_examine(struct ctl *ctl, struct cluster_view *view, struct findings 
 {
     struct buf fault = { 0 };
     if (!status_await_serving(ctl, &fault) && fault.len > 0) {
-        struct finding *f = findings_append(ctl, findings, PROBLEM_NO_CONTROLLER);
+        struct finding *f = findings_append(ctl, findings, status_problem_of_wait(&fault));
         f->is_fault = true;
         f->message = arena_text(&ctl->admin.arena, text_part((char *)fault.data, fault.len));
     }
@@ -193,8 +204,9 @@ void run_status(struct ctl *ctl)
             is_healthy =
                 cluster_view_collect(&ctl->admin, &view) && status_put_checks(ctl, &view, &fault);
         } else if (fault.len > 0) {
+            const struct problem_info *info = problem_info(status_problem_of_wait(&fault));
             ctl_fail(ctl, CTL_UNREACHABLE, "%.*s. %s", (int)fault.len, (char *)fault.data,
-                     problem_info(PROBLEM_NO_CONTROLLER)->last_resort);
+                     info->last_resort != NULL ? info->last_resort : info->remedy);
         }
         if (waits ? is_healthy : !watches) {
             break;

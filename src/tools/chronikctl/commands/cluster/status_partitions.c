@@ -241,6 +241,8 @@ void status_check_replicas(struct status *s)
                 buf_printf(&s->what, node->is_removed ? "was removed" : "is offline");
             } else if (node->disk_error != KAFKA_NONE) {
                 buf_printf(&s->what, "has a failed disk");
+            } else if (status_report_has(&s->reports[i], PROBLEM_FALLING_BEHIND, -1)) {
+                buf_printf(&s->what, "is falling further behind");
             } else if (node->is_set_aside) {
                 buf_printf(&s->what, "is set aside");
             } else if (node->error != 0) {

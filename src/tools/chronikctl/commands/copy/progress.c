@@ -334,6 +334,7 @@ static bool progress_settle(struct copy_progress *progress, const struct topic *
                  topic->name, partition, progress->group);
         return false;
     }
+    progress->has_foreign |= n_beyond > scan.n_written;
     if (n_beyond > scan.n_written && !progress->is_shared) {
         if (progress->hidden_group != NULL) {
             progress_note_hidden(progress);
@@ -363,7 +364,7 @@ void progress_init(struct copy_progress *progress, struct copy_target *target, u
     *progress = (struct copy_progress){
         .target = target,
         .group = common.data,
-        .is_shared = args_has(&ctl->args, FLAG_FORCE),
+        .is_shared = args_has(&ctl->args, FLAG_FORCE) || args_has(&ctl->args, FLAG_MERGE),
         .coordinator = -1,
         .partitions = arena_zalloc_array(&ctl->shell.line, n, sizeof *progress->partitions),
     };

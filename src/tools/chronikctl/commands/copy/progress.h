@@ -37,6 +37,7 @@ struct copy_progress {
     const char *team_group;   /* replaces `group` if it has offsets; NULL: not to be read */
     const char *hidden_group; /* may have the progress, but the user lacks Read; NULL: none */
     bool is_shared;           /* the target may have records of other producers */
+    bool has_foreign;         /* progress_load() has found such records */
     int32_t coordinator;      /* -1: unknown */
     struct text member_id;    /* null: this run has not joined, or was fenced */
     int32_t generation;

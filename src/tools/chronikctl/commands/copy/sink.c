@@ -296,18 +296,31 @@ static bool sink_admit_expired(struct copy_sink *sink, const struct sink_record 
     return false;
 }
 
+static size_t sink_record_len(const struct record *r)
+{
+    return r->key.len + r->value.len + r->headers.len + SINK_RECORD_OVERHEAD;
+}
+
+/* Skipped records count too, because a flush keeps the session alive. */
+bool sink_count(struct copy_sink *sink, const struct record *record)
+{
+    if (sink->n_buffered >= min_u64(sink->memory / 8, SINK_FLUSH_BYTES) && !sink_flush(sink)) {
+        return false;
+    }
+    sink->n_buffered += sink_record_len(record);
+    return true;
+}
+
 bool sink_add(struct copy_sink *sink, const struct sink_record *record)
 {
     check(record->partition >= 0 && record->partition < sink->target.layout.n_partitions);
     struct sink_batch *b = &sink->batches[record->partition];
     const struct partition_progress *p = &sink->progress.partitions[record->partition];
     const struct record *r = &record->record;
-    size_t len = r->key.len + r->value.len + r->headers.len + SINK_RECORD_OVERHEAD;
-    /* Skipped records count too, because a flush keeps the session alive. */
-    if (sink->n_buffered >= min_u64(sink->memory / 8, SINK_FLUSH_BYTES) && !sink_flush(sink)) {
+    size_t len = sink_record_len(r);
+    if (!sink_count(sink, r)) {
         return false;
     }
-    sink->n_buffered += len;
     if (record->position < max_i64(p->next, b->end)) {
         return true;
     }
@@ -351,6 +364,14 @@ bool sink_open(struct copy_sink *sink, uint64_t source_id)
         progress_close(&sink->progress);
         target_close(target);
         return false;
+    }
+    if (target->is_compacted && sink->progress.has_foreign &&
+        !args_has(&target->ctl->args, FLAG_MERGE)) {
+        ctl_note(target->ctl,
+                 "warning: %s is compacted, and has other records. Each copied record replaces the "
+                 "value of its key, even a newer value or a deletion. To keep those, use "
+                 "chronikctl topic copy with --merge instead of --force.",
+                 target->name);
     }
     sink->batches = arena_zalloc_array(&target->ctl->shell.line,
                                        (size_t)target->layout.n_partitions, sizeof *sink->batches);

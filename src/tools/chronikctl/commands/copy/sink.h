@@ -32,6 +32,9 @@ struct copy_sink {
 /* Prepares the target, and loads the progress. `source_id` is the same in each run. */
 bool sink_open(struct copy_sink *sink, uint64_t source_id);
 
+/* Counts a record that is not added, so that the session outlasts a long run of such records. */
+bool sink_count(struct copy_sink *sink, const struct record *record);
+
 /* Adds a record, unless an earlier run has written it. */
 bool sink_add(struct copy_sink *sink, const struct sink_record *record);
 

@@ -37,6 +37,11 @@ static int64_t target_retention_ms(const struct describe_configs_response_result
     return ms;
 }
 
+static bool target_is_compacted(const struct describe_configs_response_result *settings)
+{
+    return config_list_has(target_setting(settings, "cleanup.policy").value, "compact");
+}
+
 /* ---- layouts ----------------------------------------------------------------------------------*/
 
 static struct create_topics_request_config *layout_find(struct topic_layout *layout,
@@ -83,6 +88,7 @@ bool layout_read(struct shell *shell, const struct topic *topic, struct topic_la
     layout->n_partitions = topic->metadata->n_partitions;
     layout->n_replicas = -1;
     layout->retention_ms = target_retention_ms(response->results);
+    layout->is_compacted = target_is_compacted(response->results);
     for (int32_t i = 0; i < response->results->n_configs; i++) {
         const struct describe_configs_response_config *c = &response->results->configs[i];
         bool names_brokers = text_is(c->name, "leader.replication.throttled.replicas") ||
@@ -362,6 +368,7 @@ bool target_read_settings(struct copy_target *target)
     text_to_i64(target_setting(now, "max.decompressed.message.bytes").value, &max_inflated);
     target->max_batch_bytes = min_i64(max_bytes, max_inflated);
     target->retention_ms = target_retention_ms(now);
+    target->is_compacted = target_is_compacted(now);
     unsigned earlier = target->suspended;
     target->suspended = 0;
     /* Only a setting from the source is suspended, because the next run can restore that setting if

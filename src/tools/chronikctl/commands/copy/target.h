@@ -14,8 +14,9 @@ enum { LAYOUT_SETTINGS_MAX = 256 };
 /* What a new target takes from its source. The texts must outlive admin_reset(). */
 struct topic_layout {
     int32_t n_partitions;
-    int32_t n_replicas;   /* -1: the cluster's default */
-    bool is_inferred;     /* only the records are known, so `n_partitions` is a lower bound */
+    int32_t n_replicas; /* -1: the cluster's default */
+    bool is_inferred;   /* only the records are known, so `n_partitions` is a lower bound */
+    bool is_compacted;
     int64_t retention_ms; /* the user expects older records to be deleted; -1: none */
     struct create_topics_request_config settings[LAYOUT_SETTINGS_MAX];
     int32_t n_settings;
@@ -38,6 +39,7 @@ struct copy_target {
     struct uuid id;         /* when the topic was opened; zero: the cluster has no ids */
     int64_t max_batch_bytes;
     int64_t retention_ms; /* -1: records are not deleted by age */
+    bool is_compacted;
 
     unsigned suspended; /* one bit for each timestamp setting that target_restore() restores */
 };
@@ -50,8 +52,8 @@ bool target_prepare(struct copy_target *target);
 bool target_open(struct copy_target *target, struct rights *needed);
 void target_close(struct copy_target *target);
 
-/* Sets `max_batch_bytes` and `retention_ms`. Updates `suspended`, which an earlier run may have
- * left, to the settings that would replace or reject the source's timestamps. */
+/* Sets `max_batch_bytes`, `retention_ms` and `is_compacted`. Updates `suspended`, which an earlier
+ * run may have left, to the settings that would replace or reject the source's timestamps. */
 bool target_read_settings(struct copy_target *target);
 
 /* Suspends those settings, and waits until all leaders know that. */

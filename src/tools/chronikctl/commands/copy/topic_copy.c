@@ -1,6 +1,7 @@
 /* chronikctl topic copy, export and import. A copy reads its source on a second connection with a
  * loop of its own, which stands still while the target is written. */
 #include "dump.h"
+#include "merge.h"
 
 #include "tools/admin/offsets.h"
 #include "tools/chronikctl/commands/mirrors/mirror.h"
@@ -21,23 +22,24 @@ static bool topic_copy_require(struct admin *admin, const char *name)
     return rights_require(admin, &needed, &wire_fetch);
 }
 
-/* Finds the source topic, its layout, and the offsets of the committed records in the span. Returns
- * false after reporting a failure. */
-static bool topic_copy_locate(struct ctl *ctl, struct consume *c, struct topic_layout *layout)
+/* Finds the topic of an operand, its layout, and the offsets of the committed records in the span.
+ * Returns false after reporting a failure. */
+static bool topic_copy_locate(struct ctl *ctl, size_t operand, struct consume *c,
+                              struct topic_layout *layout)
 {
     struct admin *admin = c->shell->admin;
-    if (!topic_copy_require(admin, ctl->args.names[0]) ||
-        !topics_read(admin, (struct names){ .items = ctl->args.names, .n = 1 }, &c->topics) ||
+    const char *name = ctl->args.names[operand];
+    if (!topic_copy_require(admin, name) ||
+        !topics_read(admin, (struct names){ .items = &ctl->args.names[operand], .n = 1 },
+                     &c->topics) ||
         admin->n_errors > 0) {
         return false;
     }
     if (c->topics.n != 1) {
-        ctl_fail(ctl, CTL_USAGE, "%s matches %zu topics: name one topic", ctl->args.names[0],
-                 c->topics.n);
+        ctl_fail(ctl, CTL_USAGE, "%s matches %zu topics: name one topic", name, c->topics.n);
         return false;
     }
-    if ((name_is_pattern(ctl->args.names[0], false) &&
-         !topic_copy_require(admin, c->topics.items->name)) ||
+    if ((name_is_pattern(name, false) && !topic_copy_require(admin, c->topics.items->name)) ||
         !layout_read(c->shell, c->topics.items, layout)) {
         return false;
     }
@@ -79,6 +81,12 @@ static void topic_copy_read(struct ctl *ctl, struct consume *c)
 struct topic_copy {
     struct consume consume;
     struct copy_sink sink;
+
+    /* With --merge: */
+    struct merge merge;
+    struct consume *scan; /* the pass that fills `merge` */
+    int64_t position;     /* of the next record that is written */
+    int64_t n_keyless;    /* records that are left out, because they have no key */
 };
 
 static void topic_copy_put(void *arg, struct text topic, int32_t partition,
@@ -117,6 +125,144 @@ static bool topic_copy_resume(struct ctl *ctl, struct topic_copy *copy)
     return true;
 }
 
+static void topic_merge_add_source(void *arg, struct text topic, int32_t partition,
+                                   const struct batch *batch, const struct record *record,
+                                   struct buf *out)
+{
+    struct topic_copy *copy = arg;
+    (void)batch, (void)out;
+    if (!merge_add_source(&copy->merge, partition, record)) {
+        ctl_fail(copy->sink.target.ctl, CTL_FAILED, "%.*s has more than %zu keys: raise --memory",
+                 TEXT_ARG(topic), copy->merge.n_keys_max);
+        copy->scan->most = 0;
+    }
+}
+
+static void topic_merge_add_target(void *arg, struct text topic, int32_t partition,
+                                   const struct batch *batch, const struct record *record,
+                                   struct buf *out)
+{
+    struct topic_copy *copy = arg;
+    (void)topic, (void)batch, (void)out;
+    merge_add_target(&copy->merge, partition, record);
+}
+
+static void topic_merge_put(void *arg, struct text topic, int32_t partition,
+                            const struct batch *batch, const struct record *record, struct buf *out)
+{
+    struct topic_copy *copy = arg;
+    const struct sink_record added = { .partition = merge_choose(&copy->merge, partition, record),
+                                       .position = copy->position++,
+                                       .origin = record->offset,
+                                       .codec = batch_codec(batch),
+                                       .record = *record };
+    (void)topic, (void)out;
+    copy->n_keyless += record->key.data == NULL;
+    if (!(added.partition >= 0 ? sink_add(&copy->sink, &added) : sink_count(&copy->sink, record))) {
+        copy->consume.most = 0;
+    }
+}
+
+/* Returns the number of offsets that the target has beyond the scanned range. */
+static int64_t topic_merge_count_unread(const struct consume *target)
+{
+    const int64_t *ends =
+        offsets_at(target->shell->admin, &target->topics, OFFSETS_LATEST, false)[0];
+    int64_t n = 0;
+    for (int32_t i = 0; i < target->topics.items->metadata->n_partitions; i++) {
+        n += max_i64(ends[i] - target->ranges[0][i].end, 0);
+    }
+    return n;
+}
+
+/* Reads both topics. Returns false after reporting a failure. */
+static bool topic_merge_scan(struct ctl *ctl, struct topic_copy *copy, struct consume *target)
+{
+    struct consume source = copy->consume;
+    source.put = topic_merge_add_source;
+    copy->scan = &source;
+    topic_copy_read(ctl, &source);
+    copy->scan = NULL;
+    if (ctl->shell.code != CTL_OK || source.shell->code != CTL_OK) {
+        return false;
+    }
+    topic_copy_read(ctl, target);
+    if (ctl->shell.code == CTL_OK && target->shell->code == CTL_OK &&
+        topic_merge_count_unread(target) > 0) {
+        ctl_fail(ctl, CTL_FAILED,
+                 "%s is being written to, or has an open transaction: stop its producers, and "
+                 "repeat the command",
+                 copy->sink.target.name);
+    }
+    return ctl->shell.code == CTL_OK && target->shell->code == CTL_OK;
+}
+
+/* The target itself shows what an earlier run has merged, so the positions only have to rise. */
+static void topic_merge_write(struct ctl *ctl, struct topic_copy *copy,
+                              const struct consume *target)
+{
+    for (int32_t i = 0; i < copy->merge.n_partitions; i++) {
+        const struct partition_progress *p = &copy->sink.progress.partitions[i];
+        copy->position = max_i64(copy->position, max_i64(p->next, p->pending_end));
+    }
+    copy->consume.put = topic_merge_put;
+    topic_copy_read(ctl, &copy->consume);
+    if (ctl->shell.code == CTL_OK) {
+        ctl->shell.code = copy->consume.shell->code;
+    }
+    sink_close(&copy->sink);
+    if (copy->n_keyless > 0) {
+        ctl_note(ctl,
+                 "warning: a compacted topic takes no record without a key, so the merge has left "
+                 "out %lld",
+                 (long long)copy->n_keyless);
+    }
+    if (ctl->shell.code == CTL_OK && topic_merge_count_unread(target) > copy->sink.n_written) {
+        ctl_fail(ctl, CTL_FAILED,
+                 "another producer has written to %s during the merge. The merge may have replaced "
+                 "those values, so let that producer write them again",
+                 copy->sink.target.name);
+    }
+}
+
+static void topic_merge(struct ctl *ctl, struct topic_copy *copy, uint64_t source_id)
+{
+    const struct cluster_choice cluster = ctl_cluster(ctl);
+    struct mirror_source local = { .ctl = ctl };
+    struct topic_layout *layout = &copy->sink.target.layout, present = { 0 };
+    struct consume target = { .shell = &local.shell,
+                              .span = copy->consume.span,
+                              .put = topic_merge_add_target,
+                              .arg = copy,
+                              .memory = copy->consume.memory };
+    shell_init(&local.shell, ctl->shell.platform, &local.admin);
+    shell_connect(&local.shell, &cluster, ctl->shell.timeout_ms);
+    local.admin.patience_ms = ctl->admin.patience_ms;
+    bool is_found = local.shell.code == CTL_OK && topic_copy_locate(ctl, 1, &target, &present);
+    if (is_found && !present.is_compacted) {
+        ctl_fail(ctl, CTL_FAILED, "%s is not compacted: use --force to append all records",
+                 copy->sink.target.name);
+    } else if (is_found) {
+        merge_init(&copy->merge, layout->n_partitions, present.n_partitions, copy->sink.memory);
+        layout->n_partitions = present.n_partitions;
+        if (copy->merge.repartitions) {
+            ctl_note(ctl,
+                     "the partition counts differ, so a key that %s lacks goes to the partition "
+                     "that Kafka's Java producer would choose.",
+                     copy->sink.target.name);
+        }
+        if (topic_merge_scan(ctl, copy, &target) &&
+            sink_open(&copy->sink, hash_bytes(source_id, "merge", 5))) {
+            topic_merge_write(ctl, copy, &target);
+        }
+        merge_release(&copy->merge);
+    }
+    if (ctl->shell.code == CTL_OK) {
+        ctl->shell.code = local.shell.code;
+    }
+    mirror_source_close(&local);
+}
+
 static void topic_copy_from(struct ctl *ctl, struct shell *source)
 {
     struct topic_copy copy = {
@@ -129,7 +275,7 @@ static void topic_copy_from(struct ctl *ctl, struct shell *source)
     copy.consume.memory = copy.sink.memory = flags_memory(ctl);
     const struct metadata_response *here = admin_cluster_id(&ctl->admin);
     if (ctl->shell.code != CTL_OK || here == NULL ||
-        !topic_copy_locate(ctl, &copy.consume, &copy.sink.target.layout)) {
+        !topic_copy_locate(ctl, 0, &copy.consume, &copy.sink.target.layout)) {
         return;
     }
     const struct metadata_response_topic *topic = copy.consume.topics.items->metadata;
@@ -145,7 +291,12 @@ static void topic_copy_from(struct ctl *ctl, struct shell *source)
     }
     uint64_t id = hash_bytes(0, cluster.data, cluster.len);
     id = hash_bytes(id, topic->name.data, topic->name.len);
-    if (!sink_open(&copy.sink, hash_bytes(id, &topic->topic_id, sizeof topic->topic_id))) {
+    id = hash_bytes(id, &topic->topic_id, sizeof topic->topic_id);
+    if (args_has(&ctl->args, FLAG_MERGE)) {
+        topic_merge(ctl, &copy, id);
+        return;
+    }
+    if (!sink_open(&copy.sink, id)) {
         return;
     }
     if (topic_copy_resume(ctl, &copy)) {
@@ -202,7 +353,7 @@ void run_topic_export(struct ctl *ctl)
         c.span.has_end = true;
         c.span.end = (struct span_position){ .kind = SPAN_FROM_END };
     }
-    if (topic_copy_locate(ctl, &c, &layout)) {
+    if (topic_copy_locate(ctl, 0, &c, &layout)) {
         dump_put_header(c.topics.items->name, &layout, &ctl->shell.out);
         topic_copy_read(ctl, &c);
         if (ctl->shell.code == CTL_OK) {

@@ -458,6 +458,7 @@ static void client_config_print(struct ctl *ctl, const char *path, struct client
 {
     struct buf content = { 0 };
     bool is_java = !args_has(&ctl->args, FLAG_LIBRDKAFKA);
+    file->has_short_timeouts = args_has(&ctl->args, FLAG_SHORT_TIMEOUTS);
     const char *why = client_file_check(file, !is_java);
     if (why != NULL) {
         ctl_fail(ctl, CTL_FAILED, "%s", why);

@@ -102,7 +102,8 @@ void run_mirror_recopy(struct ctl *ctl)
     }
     request.validate_only = false;
     if (admin_alter_mirror(&ctl->admin, &request) != NULL) {
-        ctl_note(ctl, "the deleted topics are kept for the grace period: see chronikctl kept list. "
+        ctl_note(ctl, "the deleted topics are kept for the grace period, and until the new copies "
+                      "have caught up: see chronikctl kept list. "
                       "Settings that the mirror does not copy, such as tiered storage, must be set "
                       "again");
         recopy_await_topics(&view, &request);

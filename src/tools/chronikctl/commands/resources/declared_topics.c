@@ -8,6 +8,7 @@
 
 #include <chronik/meta/config.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/deletes_more.h>
 #include <chronik/meta/kept.h>
 
 enum {
@@ -58,12 +59,6 @@ static enum retention_setting retention_find(struct text name)
     return i;
 }
 
-static bool retention_adds(struct text now, struct text then, const char *policy)
-{
-    return memmem(then.data, then.len, policy, strlen(policy)) != NULL &&
-           memmem(now.data, now.len, policy, strlen(policy)) == NULL;
-}
-
 /* Returns true if the topic may keep fewer records with this value. A null value stands for the
  * cluster's default, which is unknown here. */
 static bool retention_shrinks(const struct declared_topic *found, struct text name,
@@ -74,19 +69,14 @@ static bool retention_shrinks(const struct declared_topic *found, struct text na
         return false;
     }
     struct text now = found->retention[setting];
-    int64_t before, after;
     switch (setting) {
     case KEEP_REMOTE:
         return text_is(now, "true") && !text_is(then, "true");
     case KEEP_REMOTE_DELETE:
         return text_is(now, "false") && text_is(then, "true") &&
                text_is(found->retention[KEEP_REMOTE], "false");
-    case KEEP_POLICY:
-        return then.data == NULL || retention_adds(now, then, "delete") ||
-               retention_adds(now, then, "compact");
     default:
-        return then.data == NULL || (text_to_i64(now, &before) && text_to_i64(then, &after) &&
-                                     after >= 0 && (before < 0 || after < before));
+        return then.data == NULL || (setting_deletes_more(name, now, then) & DELETES_RECORDS) != 0;
     }
 }
 

@@ -2,6 +2,7 @@
  * logs and stray objects. */
 #include "kept.h"
 
+#include "in_place.h"
 #include "tools/admin/topics.h"
 
 #include <chronik/base/problem.h>
@@ -28,6 +29,7 @@ struct kept_list {
     size_t n, n_deleted;
     bool has_objects, objects_are_chosen;
     bool has_changes; /* the cluster keeps records and offsets */
+    struct stray_rows rows;
 };
 
 /* A restore by name takes only the items of the first rank that has any. */
@@ -144,6 +146,7 @@ static bool kept_read(struct ctl *ctl, int32_t node, struct kept_list *list)
                                 .topic = row->log.topic,
                                 .id = stray_row_id(row) };
     }
+    list->rows = rows;
     kept_add_records(ctl, list, &rows);
     kept_add_offsets(ctl, list, &resets);
     return is_complete;
@@ -231,6 +234,51 @@ static bool kept_choose_named(struct ctl *ctl, struct kept_list *list, enum kept
     return ctl->shell.code == CTL_OK;
 }
 
+/* Returns true for all kept records of a topic that is not a deleted topic of the list. */
+static bool kept_item_is_live_series(const struct kept_list *list, const struct kept_item *item)
+{
+    for (size_t i = 0; item->is_series && i < list->n_deleted; i++) {
+        if (uuid_equal(&list->items[i].deleted->id, &item->rows->log.topic_id)) {
+            return false;
+        }
+    }
+    return item->is_series;
+}
+
+/* Returns false after reporting that a name stands for the records of a live topic and also for a
+ * stray log or a deleted topic. A restore would take only the latter, and a drop takes both. */
+static bool kept_names_are_clear(struct ctl *ctl, const struct kept_list *list)
+{
+    enum { IDS_SHOWN = 8 };
+    for (size_t k = 0; k < ctl->args.n_names; k++) {
+        const char *name = ctl->args.names[k], *ids = "";
+        size_t n_series = 0, n_others = 0;
+        bool resumes = false;
+        for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+            bool is_series = kept_item_is_live_series(list, item);
+            if (!kept_item_has_name(ctl, item, name) ||
+                (!is_series && kept_item_rank(item) != RANK_UNIQUE)) {
+                continue;
+            }
+            resumes |= item->deleted != NULL && item->deleted->fate == KEPT_RESTORING;
+            if ((is_series ? n_series++ : n_others++) < IDS_SHOWN) {
+                const char *kind = item->deleted != NULL ? "deleted topic" : "stray log";
+                ids = arena_printf(&ctl->admin.arena, "%s%s%.*s (%s)", ids, *ids != 0 ? ", " : "",
+                                   TEXT_ARG(item->id), is_series ? "removed records" : kind)
+                          .data;
+            }
+        }
+        if (n_series > 0 && n_others > 0 && !resumes) {
+            ctl_fail(ctl, CTL_USAGE,
+                     "%s stands for several kinds of kept data: choose ids from chronikctl kept "
+                     "list, such as %s",
+                     name, ids);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- list -------------------------------------------------------------------------------------*/
 
 struct kept_line {
@@ -302,6 +350,21 @@ static void kept_describe_series(struct ctl *ctl, const struct kept_item *item,
                              n_records);
 }
 
+/* The metadata names the restore of a deleted topic, and the logs name all other restores. */
+static void kept_describe_hold(struct ctl *ctl, const struct kept_item *item,
+                               struct kept_line *line)
+{
+    const struct describe_strays_response_stray *held = NULL;
+    for (size_t i = 0; i < item->n_rows && (held == NULL || held->holder.len == 0); i++) {
+        held = item->rows[i].log.left_ms == STRAY_LEFT_HELD ? &item->rows[i].log : held;
+    }
+    if (held != NULL && (item->deleted == NULL || item->deleted->fate != KEPT_RESTORING)) {
+        line->why = arena_printf(&ctl->admin.arena, "%.*s; held by %s%.*s", TEXT_ARG(line->why),
+                                 held->holder.len > 0 ? "the restore into " : "a restore",
+                                 TEXT_ARG(held->holder));
+    }
+}
+
 static void kept_put_item(struct ctl *ctl, const struct kept_item *item)
 {
     const struct describe_strays_response_topic *deleted = item->deleted;
@@ -347,6 +410,7 @@ static void kept_put_item(struct ctl *ctl, const struct kept_item *item)
             line.why = text_of("restored without these logs");
         }
     }
+    kept_describe_hold(ctl, item, &line);
     kept_put_line(&ctl->output, &line);
 }
 
@@ -435,14 +499,32 @@ static bool kept_drop_item(struct ctl *ctl, const struct kept_item *item)
     return is_dropped;
 }
 
+/* Returns false after reporting the missing rights. */
+static bool kept_require_drop(struct ctl *ctl, const struct kept_list *list)
+{
+    struct rights needed = { .n = 0 };
+    const struct kept_item *last = NULL;
+    if (!admin_is_confined(&ctl->admin, ACL_ALTER)) {
+        return ctl_require_one(ctl, ACL_CLUSTER, TEXT_NULL, ACL_ALTER, &wire_alter_stray);
+    }
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_chosen && (last == NULL || !text_equal(last->topic, item->topic) ||
+                                (last->offsets == NULL) != (item->offsets == NULL))) {
+            stray_add_owner_rights(&ctl->admin, &needed,
+                                   item->offsets != NULL ? ACL_GROUP : ACL_TOPIC, item->topic);
+            last = item;
+        }
+    }
+    return ctl_require(ctl, &needed, &wire_alter_stray);
+}
+
 void run_kept_drop(struct ctl *ctl)
 {
     struct kept_list list;
     if (!kept_read(ctl, CLIENT_ANY, &list) || !kept_choose_named(ctl, &list, RANK_ANY)) {
         return;
     }
-    if (!list.objects_are_chosen &&
-        !ctl_require_one(ctl, ACL_CLUSTER, TEXT_NULL, ACL_ALTER, &wire_alter_stray)) {
+    if (!list.objects_are_chosen && !kept_require_drop(ctl, &list)) {
         return;
     }
     if (!ctl_is_confirmed(ctl)) {
@@ -508,21 +590,93 @@ static bool kept_offsets_are_clear(struct ctl *ctl, const struct kept_list *list
     return true;
 }
 
-/* Restores the chosen kept records. The parts of a series follow it in the list. */
-static void kept_restore_records(struct ctl *ctl, const struct kept_list *list)
+/* Returns false after reporting gaps. Sources that were chosen one by one need not join. */
+static bool kept_choice_is_complete(struct ctl *ctl, const struct kept_list *list)
 {
-    struct stray_rows records = { .items = ctl_items(ctl, list->n, stray_row) };
+    bool is_complete = true;
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_chosen && item->is_series) {
+            is_complete &= kept_gaps_check(ctl, &list->rows, item->rows, item->n_rows);
+        }
+    }
+    return is_complete;
+}
+
+/* Names the records and offsets that a drop of the same names would delete without a restore. */
+static void kept_note_omitted(struct ctl *ctl, const struct kept_list *list)
+{
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        bool is_named = false;
+        for (size_t k = 0; k < ctl->args.n_names; k++) {
+            is_named |= kept_item_has_name(ctl, item, ctl->args.names[k]);
+        }
+        if (is_named && !item->is_chosen && (item->is_series || item->offsets != NULL)) {
+            ctl_note(ctl, "%.*s is kept under the same name, and is restored only by that id",
+                     TEXT_ARG(item->id));
+        }
+    }
+}
+
+/* Returns an empty queue with room for all rows of the list. */
+static struct restore_queue kept_new_queue(struct ctl *ctl, const struct kept_list *list)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < list->n; i++) {
+        n += list->items[i].n_rows;
+    }
+    struct stray_row *rows = ctl_items(ctl, n, stray_row);
+    return (struct restore_queue){ .first = rows, .end = rows, .next = rows };
+}
+
+static void kept_enqueue(struct restore_queue *queue, const struct kept_item *item)
+{
+    for (size_t i = 0; i < item->n_rows; i++) {
+        *queue->end++ = item->rows[i];
+    }
+}
+
+/* Adds the chosen kept records. The parts of a series follow it in the list. */
+static void kept_enqueue_records(struct restore_queue *queue, const struct kept_list *list)
+{
     bool has_series = false;
     for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
         if (item->is_series) {
             has_series = item->is_chosen;
-        } else if (kept_item_has_records(item) && (has_series || item->is_chosen) &&
-                   stray_row_has_node(ctl, item->rows)) {
-            records.items[records.n++] = *item->rows;
+        } else if (kept_item_has_records(item) && (has_series || item->is_chosen)) {
+            kept_enqueue(queue, item);
         }
     }
+}
+
+/* Restores the chosen deleted topics, single logs and kept records, in that order. */
+static void kept_restore_chosen(struct ctl *ctl, const struct kept_list *list)
+{
+    struct restore_queue queue = kept_new_queue(ctl, list);
+    size_t n_logs = 0;
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_chosen && item->offsets == NULL && !kept_item_has_records(item)) {
+            kept_enqueue(&queue, item);
+            n_logs += item->deleted == NULL;
+        }
+    }
+    const struct stray_row *records = queue.end;
+    kept_enqueue_records(&queue, list);
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_chosen && item->deleted != NULL) {
+            restore_queue_take(&queue, item->n_rows);
+            kept_restore_topic(ctl, &item->deleted->id, &queue, false);
+        }
+    }
+    if (ctl->shell.code == CTL_OK && n_logs > 0) {
+        ctl_note(ctl, "single logs have no settings: their new topic has no limit of retention, "
+                      "unless a topic policy demands a limit");
+        stray_rows_restore(ctl, &queue, n_logs, !args_has(&ctl->args, FLAG_AS));
+    }
+    for (const struct stray_row *row = records; row < queue.end; row++) {
+        stray_row_has_node(ctl, row);
+    }
     if (ctl->shell.code == CTL_OK) {
-        stray_rows_restore(ctl, records, false);
+        stray_rows_restore(ctl, &queue, (size_t)(queue.end - records), false);
     }
 }
 
@@ -557,29 +711,26 @@ static void kept_explain_objects(struct ctl *ctl)
 void run_kept_restore(struct ctl *ctl)
 {
     struct kept_list list;
+    if (args_has(&ctl->args, FLAG_IN_PLACE)) {
+        in_place_restore(ctl);
+        return;
+    }
     if ((!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
         !kept_read_current(ctl, &list) || !kept_choose_named(ctl, &list, RANK_UNIQUE) ||
         !kept_choice_is_clear(ctl, &list) || !kept_offsets_are_clear(ctl, &list)) {
+        return;
+    }
+    bool means_topics = args_has(&ctl->args, FLAG_REPLACE) || args_has(&ctl->args, FLAG_REPLICAS);
+    if ((!means_topics && !kept_names_are_clear(ctl, &list)) ||
+        !kept_choice_is_complete(ctl, &list)) {
         return;
     }
     if (list.objects_are_chosen) {
         kept_explain_objects(ctl);
         return;
     }
-    struct stray_rows logs = { .items = ctl_items(ctl, list.n, stray_row) };
-    for (size_t i = 0; i < list.n; i++) {
-        const struct kept_item *item = &list.items[i];
-        if (item->is_chosen && item->deleted != NULL) {
-            kept_restore_topic(ctl, &item->deleted->id, false);
-        } else if (item->is_chosen && item->offsets == NULL && !kept_item_has_records(item)) {
-            logs.items[logs.n++] = *item->rows;
-        }
-    }
-    if (ctl->shell.code == CTL_OK && logs.n > 0) {
-        ctl_note(ctl, "single logs have no settings: their new topic has no limit of retention");
-        stray_rows_restore(ctl, logs, !args_has(&ctl->args, FLAG_AS));
-    }
-    kept_restore_records(ctl, &list);
+    kept_note_omitted(ctl, &list);
+    kept_restore_chosen(ctl, &list);
     for (size_t i = 0; i < list.n; i++) { /* last, since their rows have other columns */
         if (list.items[i].is_chosen && list.items[i].offsets != NULL) {
             reset_row_restore(ctl, list.items[i].offsets);
@@ -626,6 +777,21 @@ static bool kept_may_restore(struct ctl *ctl)
     return page != NULL && page->restores_topics && (!is_confined || page->keeps_changes);
 }
 
+/* Returns the most recently deleted topic of that name that is still kept, or NULL. */
+static struct kept_item *kept_find_deleted(const struct kept_list *list, const char *name)
+{
+    struct kept_item *newest = NULL;
+    for (struct kept_item *item = list->items; item < list->items + list->n_deleted; item++) {
+        if (text_is(item->topic, name) && kept_item_exists(item) &&
+            kept_item_rank(item) == RANK_UNIQUE &&
+            (newest == NULL ||
+             (uint64_t)item->deleted->age_ms <= (uint64_t)newest->deleted->age_ms)) {
+            newest = item;
+        }
+    }
+    return newest;
+}
+
 bool kept_undelete(struct ctl *ctl)
 {
     struct kept_list list;
@@ -636,18 +802,20 @@ bool kept_undelete(struct ctl *ctl)
         !kept_read_current(ctl, &list)) {
         return true;
     }
+    struct restore_queue queue = kept_new_queue(ctl, &list);
     for (size_t k = 0; k < ctl->args.n_names; k++) {
-        const struct describe_strays_response_topic *newest = NULL;
-        for (size_t i = 0; i < list.n_deleted; i++) {
-            const struct kept_item *item = &list.items[i];
-            if (text_is(item->topic, ctl->args.names[k]) && kept_item_exists(item) &&
-                kept_item_rank(item) == RANK_UNIQUE &&
-                (newest == NULL || (uint64_t)item->deleted->age_ms <= (uint64_t)newest->age_ms)) {
-                newest = item->deleted;
-            }
+        struct kept_item *item = kept_find_deleted(&list, ctl->args.names[k]);
+        if (item != NULL && !item->is_chosen) { /* a name may be repeated */
+            item->is_chosen = true;
+            kept_enqueue(&queue, item);
         }
-        if (newest != NULL) {
-            kept_restore_topic(ctl, &newest->id, true);
+    }
+    for (size_t k = 0; k < ctl->args.n_names; k++) {
+        struct kept_item *item = kept_find_deleted(&list, ctl->args.names[k]);
+        if (item != NULL) {
+            restore_queue_take(&queue, item->is_chosen ? item->n_rows : 0);
+            item->is_chosen = false;
+            kept_restore_topic(ctl, &item->deleted->id, &queue, true);
         } else {
             ctl_fail(ctl, CTL_FAILED, "there is no deleted topic %s: see chronikctl kept list",
                      ctl->args.names[k]);

@@ -7,12 +7,19 @@
 #include <chronik/meta/kept.h>
 
 /* Restores a deleted topic, or continues its restore, and adds the rows of the command: one for the
- * topic if `is_undelete`, else one for each partition. */
-void kept_restore_topic(struct ctl *ctl, const struct uuid *id, bool is_undelete);
+ * topic if `is_undelete`, else one for each partition. The queue has the logs of the following
+ * restores. */
+void kept_restore_topic(struct ctl *ctl, const struct uuid *id, struct restore_queue *queue,
+                        bool is_undelete);
 
 /* Restores the most recently deleted topic of each name on the command line. Returns false, without
  * a failure, if the cluster's level or the user's ACLs allow only an undelete from the bucket. */
 bool kept_undelete(struct ctl *ctl);
+
+/* Names the offsets that the kept records of one topic lack (kept_gaps.c). `all` has the nodes.
+ * Returns false after reporting a failure, which a gap is without --force. */
+bool kept_gaps_check(struct ctl *ctl, const struct stray_rows *all, const struct stray_row *rows,
+                     size_t n);
 
 /* Sends STRAY_OPEN_TOPIC or STRAY_DROP_TOPIC. Returns false after reporting a failure. */
 bool kept_order(struct ctl *ctl, enum stray_action action, const struct uuid *id, struct text name);

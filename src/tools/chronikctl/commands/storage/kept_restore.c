@@ -31,16 +31,6 @@ struct undeletion {
 
 /* ---- the sources ------------------------------------------------------------------------------*/
 
-static const struct stray_node *undeletion_node(const struct undeletion *u, int32_t id)
-{
-    for (size_t i = 0; i < u->rows.n_nodes; i++) {
-        if (u->rows.nodes[i].id == id) {
-            return &u->rows.nodes[i];
-        }
-    }
-    return NULL;
-}
-
 /* Returns true if the log had all committed records when its topic was deleted. */
 static bool undeletion_is_complete(const struct undeletion *u, const struct stray_row *row)
 {
@@ -82,7 +72,7 @@ static bool undeletion_check_partition(const struct undeletion *u, int32_t index
     bool is_complete = undeletion_is_complete(u, source), is_safe = true;
     int64_t end = max_i64(source != NULL ? source->log.end : 0, p->remote_end);
     for (int32_t i = 0; i < p->n_replicas; i++) {
-        const struct stray_node *node = undeletion_node(u, p->replicas[i]);
+        const struct stray_node *node = stray_rows_node(&u->rows, p->replicas[i]);
         if (node == NULL || node->has_offline) {
             ctl_note(u->ctl,
                      "%s: node %d or one of its disks is offline, and may have %srecords from "
@@ -149,7 +139,7 @@ static struct create_topics_request_assignment *undeletion_assign(const struct u
             log_restore_add_replica(&all[i], u->replication, u->sources[i]->node);
         }
         for (int32_t k = 0; k < p->n_replicas; k++) {
-            if (undeletion_node(u, p->replicas[k]) != NULL) {
+            if (stray_rows_node(&u->rows, p->replicas[k]) != NULL) {
                 log_restore_add_replica(&all[i], u->replication, p->replicas[k]);
             }
         }
@@ -186,27 +176,12 @@ static int64_t undeletion_copy_bytes(const struct undeletion *u, int32_t index)
 static bool undeletion_has_room(const struct undeletion *u,
                                 const struct create_topics_request_assignment *all)
 {
-    for (size_t k = 0; k < u->rows.n_nodes; k++) {
-        const struct stray_node *node = &u->rows.nodes[k];
-        int64_t room = node->room, needed = 0;
-        for (size_t i = 0; i < u->rows.n; i++) {
-            const struct stray_row *row = &u->rows.items[i];
-            room -= row->node == node->id && row->log.left_ms >= 0 ? row->log.size : 0;
-        }
-        for (int32_t i = 0; i < u->deleted->n_partitions; i++) {
-            needed += ids_have(all[i].broker_ids, all[i].n_broker_ids, node->id)
-                          ? undeletion_copy_bytes(u, i)
-                          : 0;
-        }
-        if (needed > max_i64(room, 0)) {
-            ctl_fail(u->ctl, CTL_FAILED,
-                     "node %d lacks %" PRId64 " bytes for the copy of %.*s: free space, or ask for "
-                     "fewer replicas with --replicas",
-                     node->id, needed - room, TEXT_ARG(u->to.name));
-            return false;
-        }
+    int32_t n = u->deleted->n_partitions;
+    int64_t *bytes = arena_zalloc_array(&u->ctl->admin.arena, (size_t)n, sizeof *bytes);
+    for (int32_t i = 0; i < n; i++) {
+        bytes[i] = undeletion_copy_bytes(u, i);
     }
-    return true;
+    return log_restore_has_room(&u->to, &u->rows, all, bytes, n);
 }
 
 /* Sets `displaced` if a topic has the name. Returns false after reporting a failure. */
@@ -340,8 +315,9 @@ static void undeletion_list_sources(struct undeletion *u)
         bool has_records = row != NULL && !stray_row_is_unused(row) &&
                            row->log.end > u->deleted->partitions[i].remote_end;
         if (has_records || !is_complete) {
-            u->to.sources[u->to.n_sources++] =
-                (struct log_source){ i, has_records ? row : NULL, !is_complete };
+            u->to.sources[u->to.n_sources++] = (struct log_source){
+                .partition = i, .row = has_records ? row : NULL, .may_lack_markers = !is_complete
+            };
         }
     }
 }
@@ -367,8 +343,9 @@ undeletion_commit_shard(const struct undeletion *u, const struct alter_stray_req
     return NULL;
 }
 
-static bool undeletion_commit_offsets(const struct undeletion *u)
+static bool undeletion_commit_offsets(struct log_restore *restore)
 {
+    const struct undeletion *u = container_of(restore, struct undeletion, to);
     struct ctl *ctl = u->ctl;
     struct alter_stray_request request = { .path = text_of(""),
                                            .action = STRAY_COMMIT,
@@ -414,12 +391,6 @@ static bool undeletion_commit_offsets(const struct undeletion *u)
                  n_withheld);
     }
     return true;
-}
-
-static bool undeletion_open(struct log_restore *restore)
-{
-    return undeletion_commit_offsets(container_of(restore, struct undeletion, to)) &&
-           kept_order(restore->ctl, STRAY_OPEN_TOPIC, &restore->id, restore->name);
 }
 
 /* Logs of the ISR are prefixes of each other, unless the source has lost a part. */
@@ -478,8 +449,10 @@ static bool undeletion_read(struct undeletion *u, const struct uuid *id, const c
                                   .name = as != NULL ? text_of(as) : u->deleted->name,
                                   .id = u->deleted->target_id,
                                   .exists = !uuid_is_zero(&u->deleted->target_id),
+                                  .queue = u->to.queue,
+                                  .is_undeletion = true,
                                   .create = undeletion_create,
-                                  .open = undeletion_open };
+                                  .finish = undeletion_commit_offsets };
     u->replication = args_number(&ctl->args, FLAG_REPLICAS, u->deleted->replication);
     undeletion_choose_sources(u);
     if (!u->to.exists) {
@@ -508,8 +481,7 @@ static bool undeletion_require(struct undeletion *u)
         is_own = false;
     }
     if (is_own) {
-        rights_add(admin, &needed, ACL_TOPIC, u->deleted->name, ACL_READ);
-        rights_add(admin, &needed, ACL_TOPIC, u->deleted->name, ACL_DELETE);
+        stray_add_owner_rights(admin, &needed, ACL_TOPIC, u->deleted->name);
         rights_add(admin, &needed, ACL_TOPIC, u->to.name, ACL_WRITE);
     }
     if (is_new) {
@@ -520,8 +492,7 @@ static bool undeletion_require(struct undeletion *u)
             return false;
         }
         if (!text_equal(u->to.name, u->deleted->name)) {
-            rights_add(admin, &needed, ACL_TOPIC, u->to.name, ACL_READ);
-            rights_add(admin, &needed, ACL_TOPIC, u->to.name, ACL_DELETE);
+            stray_add_owner_rights(admin, &needed, ACL_TOPIC, u->to.name);
         }
         rights_add(admin, &needed, ACL_TOPIC, u->displaced_name, ACL_CREATE);
         rights_add(admin, &needed, ACL_TOPIC, u->displaced_name, ACL_WRITE);
@@ -557,7 +528,7 @@ static bool undeletion_run(struct undeletion *u, bool is_undelete)
 /* The controller has begun this restore, unless the topic was deleted in time. */
 static bool undeletion_restore_displaced(const struct undeletion *u)
 {
-    struct undeletion other = { .ctl = u->ctl };
+    struct undeletion other = { .ctl = u->ctl, .to.queue = u->to.queue };
     if (!undeletion_read(&other, &u->displaced, NULL)) {
         return false;
     }
@@ -568,9 +539,10 @@ static bool undeletion_restore_displaced(const struct undeletion *u)
     return all != NULL && undeletion_has_room(&other, all) && undeletion_run(&other, false);
 }
 
-void kept_restore_topic(struct ctl *ctl, const struct uuid *id, bool is_undelete)
+void kept_restore_topic(struct ctl *ctl, const struct uuid *id, struct restore_queue *queue,
+                        bool is_undelete)
 {
-    struct undeletion u = { .ctl = ctl };
+    struct undeletion u = { .ctl = ctl, .to.queue = queue };
     if (!undeletion_read(&u, id, args_value(&ctl->args, FLAG_AS))) {
         return;
     }

@@ -1,8 +1,9 @@
 /* chronikctl stray restore: brings stray logs back as a topic, with the procedure of log_restore.h.
  *
- * The topic has no limit of retention, and the source of each partition is its most recent stray
- * log. At the end each stray log is compared with the replica on its node, and dropped if that
- * replica has every batch. `kept restore` takes another topic for the stray logs that differ.
+ * The topic has only the limits of retention that a topic policy demands. The source of each
+ * partition is its most recent stray log. Before the topic opens, each stray log is compared with
+ * the replica on its node. The log is then dropped if that replica has every batch. `kept restore`
+ * takes another topic for the stray logs that differ.
  *
  * Kept records have several sources for a partition. They are not compared, and stay until their
  * grace period ends. */
@@ -10,16 +11,23 @@
 #include "tools/admin/topics.h"
 #include "tools/admin/requests.h"
 
+#include <inttypes.h>
+
 enum { RESTORE_STEM_MAX = 220 }; /* bytes of a name, so that a suffix fits */
+
+/* Restored records stay at least this long, even under a topic policy. */
+enum { RESTORE_RETENTION_MIN_MS = 3600 * 1000 };
 
 /* The stray logs of one topic id. */
 struct restoration {
     struct ctl *ctl;
     struct stray_row *rows;
     size_t n_rows;
-    bool takes_all;   /* stray logs that differ get further topics */
-    unsigned n_names; /* tried so far */
-    bool has_gap;     /* the source of the partition whose logs are being dropped is damaged */
+    bool takes_all;       /* stray logs that differ get further topics */
+    unsigned n_names;     /* tried so far */
+    bool has_gap;         /* the source of the partition whose logs are being dropped is damaged */
+    int16_t *comparisons; /* the result of log_restore_compare() for each row */
+    struct restore_queue *queue;
     struct topics topics;
     struct log_restore to;
 };
@@ -36,17 +44,9 @@ static bool restoration_is_series(const struct restoration *r)
 
 /* ---- the topic --------------------------------------------------------------------------------*/
 
-/* Returns true if the name is free, or is that of an interrupted run. */
 static bool restoration_try_name(struct restoration *r, struct text name)
 {
-    struct topics one = { r->topics.metadata, topics_find(&r->topics, name), 1 };
-    r->to.name = name;
-    r->to.exists = one.items != NULL;
-    if (!r->to.exists) {
-        return true;
-    }
-    const struct text *value = topics_setting(&r->ctl->admin, &one, STRAY_GATE_CONFIG);
-    return value != NULL && stray_gate_is_closed(*value);
+    return log_restore_try_name(&r->to, &r->topics, name);
 }
 
 /* Coordinators create their topics themselves, so names like theirs count as taken. */
@@ -77,21 +77,81 @@ static bool restoration_choose_name(struct restoration *r)
     return true;
 }
 
-/* Returns the replication factor, or 0 after reporting a failure. */
-static int32_t restoration_request_topic(struct ctl *ctl, struct create_topics_request_topic *topic,
-                                         bool validate_only)
+/* Offers the restore that needs neither room nor a new topic, if the records allow that restore. */
+static void restoration_offer_in_place(const struct restoration *r)
+{
+    bool is_possible = false;
+    for (size_t i = 0; i < r->n_rows; i++) {
+        is_possible |= stray_row_is_hidden(&r->rows[i]);
+    }
+    if (is_possible) {
+        ctl_note(
+            r->ctl,
+            "the records can return to their own topic without a copy: chronikctl kept restore "
+            "%.*s --in-place",
+            TEXT_ARG(r->rows->log.topic));
+    }
+}
+
+/* Returns the controller's answer, or NULL after reporting a failure. */
+static const struct create_topics_response_topic *
+restoration_request_topic(const struct restoration *r, struct create_topics_request_topic *topic,
+                          bool validate_only)
 {
     const struct create_topics_response *response =
-        admin_create_topics(&ctl->admin, topic, 1, CREATE_TOPICS_COUNTS, validate_only);
+        admin_create_topics(&r->ctl->admin, topic, 1, CREATE_TOPICS_COUNTS, validate_only);
     if (response == NULL || response->n_topics != 1) {
-        return 0;
+        return NULL;
     }
     const struct create_topics_response_topic *made = &response->topics[0];
     if (made->error != KAFKA_NONE) {
-        ctl_refused(ctl, "topic", made->name, made->error, made->error_message);
-        return 0;
+        ctl_refused(r->ctl, "topic", made->name, made->error, made->error_message);
     }
-    return (int32_t)max_i64(made->replication_factor, 1);
+    if (made->error == KAFKA_POLICY_VIOLATION) {
+        restoration_offer_in_place(r);
+    }
+    return made->error == KAFKA_NONE ? made : NULL;
+}
+
+/* Finds the least retention.ms and retention.bytes with which no record expires at once. Retention
+ * begins with the first segment, so the first batch of each partition decides. The sizes of kept
+ * records are estimates. Returns false after reporting a failure. */
+static bool restoration_find_needs(struct restoration *r, int64_t *ret_ms, int64_t *ret_bytes)
+{
+    struct admin *admin = &r->ctl->admin;
+    int64_t now_ms = loop_wall_ms(admin->loop), oldest_ms = now_ms, size = 0, largest = 0;
+    for (size_t i = 0; i < r->to.n_sources && r->to.sources[i].row != NULL; i++) {
+        const struct log_source *source = &r->to.sources[i];
+        bool is_first = i == 0 || source[-1].partition != source->partition;
+        int64_t first_ms = 0;
+        /* No policy limits the time for an administrator. */
+        if (is_first && admin_lacks(admin, ACL_ALTER) &&
+            !log_restore_peek(&r->to, source->row, &first_ms)) {
+            return false;
+        }
+        oldest_ms = first_ms > 0 ? min_i64(oldest_ms, first_ms) : oldest_ms;
+        size = (is_first ? 0 : size) + source->row->log.size;
+        largest = max_i64(largest, size);
+    }
+    *ret_ms = now_ms - oldest_ms + RESTORE_RETENTION_MIN_MS;
+    *ret_bytes = largest + largest / 4 + 1;
+    return true;
+}
+
+static void restoration_note_limits(const struct restoration *r)
+{
+    struct admin *admin = &r->ctl->admin;
+    struct text keys[] = { text_of("retention.ms"), text_of("retention.bytes") };
+    const struct describe_configs_response *response = admin_describe_configs(
+        admin, admin_resource(admin, RESOURCE_TOPIC, r->to.name), keys, countof(keys));
+    for (int32_t i = 0;
+         response != NULL && response->n_results == 1 && i < response->results->n_configs; i++) {
+        const struct describe_configs_response_config *config = &response->results->configs[i];
+        if (!text_is(config->value, "-1")) {
+            ctl_note(r->ctl, "%.*s has %.*s=%.*s, to fit the topic policy", TEXT_ARG(r->to.name),
+                     TEXT_ARG(config->name), TEXT_ARG(config->value));
+        }
+    }
 }
 
 /* Every node with a stray log gets a replica; others follow up to the default `replication`. */
@@ -114,7 +174,7 @@ static struct create_topics_request_assignment *restoration_assign(const struct 
         for (size_t i = first; i < next; i++) {
             log_restore_add_replica(&all[p], INT32_MAX, r->rows[i].node);
         }
-        if (first == next) {
+        if (first == next && !stray_row_is_hidden(r->rows)) {
             ctl_note(ctl, "no running node has %s for %.*s-%d: it starts empty",
                      restoration_is_series(r) ? "kept records" : "a stray log",
                      TEXT_ARG(r->to.name), p);
@@ -130,16 +190,47 @@ static struct create_topics_request_assignment *restoration_assign(const struct 
     return all;
 }
 
+/* The nodes are asked again, because the command may have restored other topics meanwhile. */
+static bool restoration_has_room(const struct restoration *r,
+                                 const struct create_topics_request_topic *topic)
+{
+    struct stray_rows held;
+    if (!stray_rows_read_all(r->ctl, &UUID_ZERO, false, &held)) {
+        return false;
+    }
+    int64_t *bytes =
+        arena_zalloc_array(&r->ctl->admin.arena, (size_t)topic->n_assignments, sizeof *bytes);
+    held.items = ctl_items(r->ctl, r->to.n_sources, stray_row);
+    held.n = 0;
+    for (size_t i = 0; i < r->to.n_sources; i++) {
+        const struct stray_row *row = r->to.sources[i].row;
+        if (row != NULL) {
+            bytes[row->log.partition] += row->log.size;
+            held.items[held.n++] = *row;
+        }
+    }
+    if (!log_restore_has_room(&r->to, &held, topic->assignments, bytes, topic->n_assignments)) {
+        restoration_offer_in_place(r);
+        return false;
+    }
+    return true;
+}
+
 static bool restoration_create(struct log_restore *restore)
 {
-    const struct restoration *r = container_of(restore, struct restoration, to);
+    struct restoration *r = container_of(restore, struct restoration, to);
     struct ctl *ctl = r->ctl;
+    int64_t ms = -1, bytes = -1;
+    if (!restore->has_gate && !restoration_find_needs(r, &ms, &bytes)) {
+        return false;
+    }
     struct create_topics_request_config configs[] = {
-        { text_of("cleanup.policy"), text_of("delete") },
-        { text_of("retention.bytes"), text_of("-1") },
-        { text_of("retention.ms"), text_of("-1") },
-        { text_of(STRAY_GATE_CONFIG),
-          arena_printf(&ctl->admin.arena, "%d", STRAY_RESTORING_BYTES) },
+        { .name = text_of("cleanup.policy"), .value = text_of("delete") },
+        { .name = text_of("retention.bytes"),
+          .value = arena_printf(&ctl->admin.arena, "%" PRId64, bytes) },
+        { .name = text_of("retention.ms"),
+          .value = arena_printf(&ctl->admin.arena, "%" PRId64, ms) },
+        log_restore_order(restore),
     };
     int64_t n = max_i64(r->rows[r->n_rows - 1].log.partition + INT64_C(1),
                         args_number(&ctl->args, FLAG_PARTITIONS, 0));
@@ -153,33 +244,45 @@ static bool restoration_create(struct log_restore *restore)
                                                  .replication_factor = -1,
                                                  .configs = configs,
                                                  .n_configs = countof(configs) };
-    int32_t replication = restoration_request_topic(ctl, &topic, true);
-    if (replication == 0) {
+    const struct create_topics_response_topic *made = restoration_request_topic(r, &topic, true);
+    if (made == NULL) {
         return false;
     }
     topic.n_assignments = topic.num_partitions;
-    topic.assignments = restoration_assign(r, topic.n_assignments, replication);
+    topic.assignments =
+        restoration_assign(r, topic.n_assignments, (int32_t)max_i64(made->replication_factor, 1));
     topic.num_partitions = -1;
-    return restoration_request_topic(ctl, &topic, args_has(&ctl->args, FLAG_PLAN)) > 0;
+    made = restoration_has_room(r, &topic)
+               ? restoration_request_topic(r, &topic, args_has(&ctl->args, FLAG_PLAN))
+               : NULL;
+    restore->id = made != NULL ? made->topic_id : UUID_ZERO;
+    return made != NULL;
 }
 
-static bool restoration_open(struct log_restore *restore)
+/* Opening the topic ends the holds, so the logs are compared first. A source that differs stays,
+ * and gets a whole grace period. */
+static bool restoration_compare(struct log_restore *restore)
 {
-    enum { UNSET = 1 };
-    struct incremental_alter_configs_request_config config = { .name = text_of(STRAY_GATE_CONFIG),
-                                                               .config_operation = UNSET };
-    const struct admin_resources of =
-        admin_resource(&restore->ctl->admin, RESOURCE_TOPIC, restore->name);
-    const struct incremental_alter_configs_response *response =
-        admin_alter_configs(&restore->ctl->admin, of, &config, 1, false);
-    if (response == NULL || response->n_responses != 1) {
-        return false;
+    struct restoration *r = container_of(restore, struct restoration, to);
+    const struct stray_row *source = r->rows;
+    bool differs = false;
+    r->comparisons = arena_zalloc_array(&r->ctl->admin.arena, r->n_rows, sizeof *r->comparisons);
+    if (restoration_is_series(r) || admin_lacks(&r->ctl->admin, ACL_ALTER)) {
+        return true;
     }
-    const struct incremental_alter_configs_response_response *result = &response->responses[0];
-    if (result->error != KAFKA_NONE) {
-        ctl_refused(restore->ctl, "topic", restore->name, result->error, result->error_message);
+    for (size_t i = 0; i < r->n_rows; i++) {
+        const struct stray_row *row = &r->rows[i];
+        source = restoration_is_source(r, i) ? row : source;
+        r->comparisons[i] = KAFKA_INVALID_RECORD;
+        if (row->log.end <= source->log.end) {
+            r->comparisons[i] = log_restore_compare(&r->to, row);
+        }
+        differs |= row == source && r->comparisons[i] != KAFKA_NONE;
     }
-    return result->error == KAFKA_NONE;
+    if (differs) {
+        log_restore_renew_holds(&r->to);
+    }
+    return true;
 }
 
 /* ---- the records ------------------------------------------------------------------------------*/
@@ -214,14 +317,11 @@ enum restoration_fate { RESTORE_DONE, RESTORE_KEPT, RESTORE_POSTPONED };
 static enum restoration_fate restoration_retire(struct restoration *r, const struct stray_row *row,
                                                 const struct stray_row *source)
 {
-    int16_t error = KAFKA_INVALID_RECORD;
+    int16_t error = r->comparisons[row - r->rows];
     if (admin_lacks(&r->ctl->admin, ACL_ALTER)) {
-        ctl_note(r->ctl, "%.*s stays on node %d, because only an administrator can drop it",
+        ctl_note(r->ctl, "%.*s stays on node %d: chronikctl kept drop removes it",
                  TEXT_ARG(row->log.path), row->node);
         return RESTORE_KEPT;
-    }
-    if (row->log.end <= source->log.end) {
-        error = log_restore_compare(&r->to, row);
     }
     r->has_gap = row == source ? error == KAFKA_CORRUPT_MESSAGE : r->has_gap;
     if (error == KAFKA_NONE && r->has_gap) {
@@ -300,7 +400,7 @@ static bool restoration_require(struct restoration *r)
     struct rights needed = { .n = 0 };
     if (admin_is_confined(admin, ACL_ALTER) &&
         (!restoration_is_series(r) || restoration_narrow(r))) {
-        rights_add(admin, &needed, ACL_TOPIC, r->rows->log.topic, ACL_READ);
+        stray_add_owner_rights(admin, &needed, ACL_TOPIC, r->rows->log.topic);
         rights_add(admin, &needed, ACL_TOPIC, r->to.name, ACL_WRITE);
     } else {
         rights_add(admin, &needed, ACL_CLUSTER, TEXT_NULL, ACL_ALTER);
@@ -316,8 +416,9 @@ static bool restoration_require(struct restoration *r)
 static bool restoration_run(struct restoration *r)
 {
     struct ctl *ctl = r->ctl;
-    r->to =
-        (struct log_restore){ .ctl = ctl, .create = restoration_create, .open = restoration_open };
+    r->to = (struct log_restore){
+        .ctl = ctl, .queue = r->queue, .create = restoration_create, .finish = restoration_compare
+    };
     if (!topics_read_all(&ctl->admin, &r->topics) || !restoration_choose_name(r) ||
         !restoration_require(r)) {
         return false;
@@ -325,6 +426,14 @@ static bool restoration_run(struct restoration *r)
     restoration_list_sources(r);
     if (!log_restore_run(&r->to)) {
         return false;
+    }
+    if (r->to.has_gap && !args_has(&ctl->args, FLAG_FORCE) &&
+        (restoration_is_series(r) || admin_lacks(&ctl->admin, ACL_ALTER))) { /* not compared */
+        ctl_fail(ctl, CTL_FAILED, "%.*s lacks the offsets that could not be read",
+                 TEXT_ARG(r->to.name));
+    }
+    if (!r->to.has_gate && !args_has(&ctl->args, FLAG_PLAN)) {
+        restoration_note_limits(r);
     }
     bool retires = !args_has(&ctl->args, FLAG_PLAN) && !restoration_is_series(r);
     const struct stray_row *source = r->rows;
@@ -345,8 +454,9 @@ static bool restoration_run(struct restoration *r)
     return n_postponed > 0;
 }
 
-void stray_rows_restore(struct ctl *ctl, struct stray_rows rows, bool takes_all)
+void stray_rows_restore(struct ctl *ctl, struct restore_queue *queue, size_t n, bool takes_all)
 {
+    const struct stray_rows rows = { .items = queue->next, .n = n };
     for (size_t first = 0, end = 0; first < rows.n; first = end) {
         const struct describe_strays_response_stray *log = &rows.items[first].log;
         while (end < rows.n && text_equal(rows.items[end].log.topic, log->topic) &&
@@ -359,11 +469,13 @@ void stray_rows_restore(struct ctl *ctl, struct stray_rows rows, bool takes_all)
                      "kept list");
             return;
         }
+        restore_queue_take(queue, end - first);
         /* After a failure a namesake would continue with the topic that was left closed. */
         if (ctl->shell.code == CTL_OK || !text_equal(rows.items[first - 1].log.topic, log->topic)) {
             struct restoration r = { .ctl = ctl,
                                      .rows = &rows.items[first],
                                      .n_rows = end - first,
+                                     .queue = queue,
                                      .takes_all = takes_all };
             while (restoration_run(&r)) {
                 ctl_note(ctl,
@@ -381,5 +493,8 @@ void run_stray_restore(struct ctl *ctl)
         !stray_rows_read(ctl, &rows) || !stray_rows_cover_names(ctl, &rows)) {
         return;
     }
-    stray_rows_restore(ctl, rows, false);
+    struct restore_queue queue = { .first = rows.items,
+                                   .end = rows.items + rows.n,
+                                   .next = rows.items };
+    stray_rows_restore(ctl, &queue, rows.n, false);
 }

@@ -78,47 +78,96 @@ static bool stray_rows_of_node(struct ctl *ctl, struct stray_node *node,
     const struct describe_strays_response *page;
     while (request.directory >= 0 && (page = stray_rows_page(ctl, node->id, &request)) != NULL) {
         for (int32_t i = 0; i < page->n_strays; i++) {
-            const struct stray_row row = { node->id, page->strays[i] };
+            const struct stray_row row = { .node = node->id, .log = page->strays[i] };
             buf_put(rows, &row, sizeof row);
         }
         node->has_offline |= page->has_offline;
         node->room += page->directory != request.directory ? page->room : 0;
+        node->margin += page->directory != request.directory ? page->margin : 0;
         request.directory = page->directory;
         request.after = page->after;
     }
     return request.directory < 0;
 }
 
-/* Any node knows the kept records in the bucket, but only a partition's leader acts on them. */
-static bool stray_rows_of_bucket(struct ctl *ctl, struct buf *rows)
+/* One node's view of records that the metadata describes. Only a partition's leader acts on these
+ * records, and knows their size. */
+struct stray_view {
+    struct stray_row row; /* with the leader as its node */
+    int32_t viewer;
+};
+
+static bool stray_views_read(struct ctl *ctl, int32_t node, struct buf *views)
 {
     struct describe_strays_request request = { .after = text_of(""),
                                                .listing = STRAY_LISTS_RANGES };
     const struct describe_strays_response *page;
-    while (request.directory >= 0 && (page = stray_rows_page(ctl, CLIENT_ANY, &request)) != NULL) {
+    while (request.directory >= 0 && (page = stray_rows_page(ctl, node, &request)) != NULL) {
         for (int32_t i = 0; i < page->n_strays; i++) {
-            const struct stray_row row = { page->strays[i].leader, page->strays[i] };
-            buf_put(rows, &row, sizeof row);
+            const struct stray_view view = {
+                .row = { .node = page->strays[i].leader, .log = page->strays[i] },
+                .viewer = node,
+            };
+            buf_put(views, &view, sizeof view);
         }
         request.directory = page->directory;
         request.after = page->after;
     }
     return request.directory < 0;
+}
+
+static int stray_view_compare(const void *x, const void *y)
+{
+    const struct stray_view *a = x, *b = y;
+    int order = text_compare(a->row.log.path, b->row.log.path);
+    return order != 0 ? order : (a->viewer > b->viewer) - (a->viewer < b->viewer);
+}
+
+/* Adds one row for each path, preferably the leader's. Records that the leader does not list are
+ * gone. Without a response from the leader, the view of another node counts. */
+static void stray_views_merge(struct buf *views, const struct buf *viewers, struct buf *rows)
+{
+    struct stray_view *all = (void *)views->data;
+    size_t n = views->len / sizeof *all;
+    if (n > 0) {
+        qsort(all, n, sizeof *all, stray_view_compare);
+    }
+    for (size_t first = 0, end = 0; first < n; first = end) {
+        const struct stray_view *best = &all[first];
+        for (; end < n && text_equal(all[end].row.log.path, best->row.log.path); end++) {
+            best = all[end].viewer == all[end].row.node ? &all[end] : best;
+        }
+        bool exists = !ids_have((const void *)viewers->data,
+                                (int32_t)(viewers->len / sizeof(int32_t)), best->row.node);
+        for (size_t i = first; i < end; i++) {
+            exists |= all[i].viewer == best->row.node;
+        }
+        if (exists) {
+            buf_put(rows, &best->row, sizeof best->row);
+        }
+    }
 }
 
 bool stray_rows_read_all(struct ctl *ctl, const struct uuid *topic_id, bool with_bucket,
                          struct stray_rows *rows)
 {
     const struct metadata_response *cluster = topics_read_brokers(&ctl->admin);
-    struct buf found = { 0 };
+    struct buf found = { 0 }, views = { 0 }, viewers = { 0 };
     bool is_complete = cluster != NULL;
     *rows = (struct stray_rows){ .n_nodes = cluster != NULL ? (size_t)cluster->n_brokers : 0 };
     rows->nodes = ctl_items(ctl, rows->n_nodes, stray_node);
     for (size_t i = 0; cluster != NULL && i < rows->n_nodes; i++) {
-        rows->nodes[i].id = cluster->brokers[i].node_id;
-        is_complete &= stray_rows_of_node(ctl, &rows->nodes[i], topic_id, &found);
+        int32_t node = rows->nodes[i].id = cluster->brokers[i].node_id;
+        if (stray_rows_of_node(ctl, &rows->nodes[i], topic_id, &found) &&
+            (!with_bucket || stray_views_read(ctl, node, &views))) {
+            buf_put(&viewers, &node, sizeof node);
+        } else {
+            is_complete = false;
+        }
     }
-    is_complete &= !with_bucket || stray_rows_of_bucket(ctl, &found);
+    stray_views_merge(&views, &viewers, &found);
+    buf_release(&views);
+    buf_release(&viewers);
     rows->n = found.len / sizeof *rows->items;
     if (rows->n > 0) {
         rows->items = arena_dup(&ctl->admin.arena, found.data, found.len);
@@ -175,6 +224,13 @@ bool stray_row_has_node(struct ctl *ctl, const struct stray_row *row)
                  TEXT_ARG(row->log.topic), row->log.partition);
     }
     return row->node >= 0;
+}
+
+void stray_add_owner_rights(struct admin *admin, struct rights *rights, enum acl_type type,
+                            struct text name)
+{
+    rights_add(admin, rights, type, name, ACL_READ);
+    rights_add(admin, rights, type, name, ACL_DELETE);
 }
 
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)

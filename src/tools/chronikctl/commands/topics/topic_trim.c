@@ -1,5 +1,6 @@
 /* chronikctl topic trim: records go before their time. */
 #include "tools/chronikctl/commands/records/flags.h"
+#include "tools/chronikctl/commands/storage/in_place.h"
 #include "tools/admin/seek.h"
 #include "tools/chronikctl/cli/position.h"
 #include "tools/admin/requests.h"
@@ -186,8 +187,10 @@ void run_topic_trim(struct ctl *ctl)
         }
     }
     seek_resolve(&ctl->admin, &topics, &seek);
+    bool removes = false;
     for (size_t i = 0; i < seek.n; i++) {
         seek.items[i].now = seek.items[i].topic->stats[seek.items[i].partition].start;
+        removes |= seek.items[i].then > seek.items[i].now;
     }
     const int64_t *freed = trim_measure(ctl, &topics, &seek);
     if (!ctl_is_confirmed(ctl)) {
@@ -199,6 +202,9 @@ void run_topic_trim(struct ctl *ctl)
         }
         if (ctl_is_confirmed(ctl)) {
             trim_put(ctl, &seek, freed, true);
+        }
+        if (removes && ctl->shell.code == CTL_OK) {
+            in_place_note_undo(ctl, "", topics.n == 1 ? topics.items->name : NULL);
         }
     }
 }

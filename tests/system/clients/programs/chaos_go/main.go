@@ -30,6 +30,11 @@ func report(record *kgo.Record, err error) {
 }
 
 func open(options ...kgo.Opt) *kgo.Client {
+	if os.Getenv("RELAY_SETTINGS") != "" {
+		options = append(options, kgo.RequestTimeoutOverhead(time.Second),
+			kgo.DialTimeout(time.Second), kgo.ProduceRequestTimeout(2500*time.Millisecond),
+			kgo.MetadataMinAge(250*time.Millisecond), kgo.FetchMaxWait(500*time.Millisecond))
+	}
 	return must(kgo.NewClient(append(options,
 		kgo.SeedBrokers(strings.Split(os.Args[1], ",")...),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))...))

@@ -26,6 +26,16 @@ public class Client {
     static final Map<String, KafkaProducer<String, String>> transactional =
         new ConcurrentHashMap<>();
 
+    static Map<String, Object> tuned(Map<String, Object> settings) {
+        var all = new HashMap<>(settings);
+        for (String word : System.getenv().getOrDefault("RELAY_SETTINGS", "").split(" ")) {
+            if (!word.isEmpty()) {
+                all.put(word.split("=")[0], word.split("=")[1]);
+            }
+        }
+        return all;
+    }
+
     static void send(Producer producer, String topic, String[] words) {
         String id = words[5].substring(0, 16);
         Callback report = (metadata, error) -> System.out.println(
@@ -44,8 +54,8 @@ public class Client {
         Map<String, Object> settings = isMember
             ? Map.of("bootstrap.servers", bootstrap, "group.id", words[2])
             : Map.of("bootstrap.servers", bootstrap);
-        var client =
-            new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+        var client = new KafkaConsumer<>(tuned(settings), new StringDeserializer(),
+                                         new StringDeserializer());
         if (isMember) {
             client.subscribe(List.of(topic));
         } else {
@@ -74,7 +84,7 @@ public class Client {
         try {
             if (client == null) {
                 client = new KafkaProducer<>(
-                    Map.of("bootstrap.servers", bootstrap, "transactional.id", words[2]),
+                    tuned(Map.of("bootstrap.servers", bootstrap, "transactional.id", words[2])),
                     new StringSerializer(), new StringSerializer());
                 transactional.put(words[1], client);
                 client.initTransactions();
@@ -93,7 +103,7 @@ public class Client {
     }
 
     public static void main(String[] arguments) throws Exception {
-        Map<String, Object> settings = Map.of("bootstrap.servers", arguments[0]);
+        Map<String, Object> settings = tuned(Map.of("bootstrap.servers", arguments[0]));
         Map<String, Producer> producers = new HashMap<>();
         ExecutorService threads = Executors.newCachedThreadPool();
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in), 1 << 16);

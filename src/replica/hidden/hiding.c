@@ -1,0 +1,510 @@
+/* Proposes the changes of hidden records, and deletes the released records
+ * (chronik/replica/hidden.h).
+ *
+ * Each proposal is derived from the metadata and the replica's wishes at the moment at which it is
+ * sent. The controller's response is not used: a change of the metadata wakes the replica, and the
+ * tick repeats a proposal that had no effect. A node has one request in flight. */
+#include "hiding.h"
+
+#include <chronik/meta/adoption.h>
+#include <chronik/meta/kept.h>
+#include <chronik/meta/meta.h>
+#include <chronik/replica/mirrored.h>
+#include <chronik/replica/trusted_clock.h>
+#include <chronik/storage/log_remote.h>
+#include <errno.h>
+
+enum {
+    HIDING_BATCH = 1000,       /* replicas in one turn, and in one request */
+    HIDING_TICK_MAX = 2000,    /* replicas that one tick wakes */
+    HIDING_SPANS = 4,          /* steps in one grace period */
+    HIDING_RENEWAL_MS = 60000, /* a younger hold is not renewed */
+    HIDING_TIMEOUT_S = 3,
+};
+
+/* ---- the state --------------------------------------------------------------------------------*/
+
+const struct image_hidden *hiding_metadata(const struct partition *p)
+{
+    return image_hidden_of(partition_metadata(p));
+}
+
+static int64_t hiding_restorable_start(const struct partition *p)
+{
+    int64_t released = min_i64(hiding_metadata(p)->released, log_hidden_end(p->log));
+    return max_i64(released, log_start_offset(p->log));
+}
+
+int64_t hiding_released(const struct hiding *h)
+{
+    const struct partition *p = h->partition;
+    return max_i64(hiding_restorable_start(p), min_i64(h->release_to, log_hidden_end(p->log)));
+}
+
+/* Returns the time at which the grace period of that step ends, or GRACE_HELD. */
+static int64_t hiding_step_ends_ms(struct partition *p, const struct image_hidden *hidden,
+                                   int32_t i)
+{
+    const struct stray_hold hold = { .target = hidden->holder, .renewed_ms = hidden->held_ms };
+    return kept_records_ends_ms(p, hidden->since_ms[i], &hold);
+}
+
+bool hidden_is_held(struct partition *p)
+{
+    const struct image_hidden *hidden = hiding_metadata(p);
+    return hidden->held_ms > 0 && hidden->n_steps > 0 &&
+           hiding_step_ends_ms(p, hidden, 0) == GRACE_HELD;
+}
+
+bool hidden_may_be_outdated(const struct partition *p)
+{
+    return p->hiding != NULL && p->replicas->facts.has_quorum_elsewhere &&
+           !replicas_hold_lease(p->replicas) &&
+           log_visible_start(p->log) > log_start_offset(p->log);
+}
+
+bool hidden_is_moving(const struct partition *p)
+{
+    return p->hiding != NULL && p->hiding->move != HIDING_STAYS;
+}
+
+static struct hiding *hiding_of(struct partition *p)
+{
+    check(p->log != NULL);
+    if (p->hiding == NULL) {
+        struct hidden_logs *logs = &p->replicas->hidden_logs;
+        p->hiding = mem_zalloc(sizeof *p->hiding);
+        p->hiding->partition = p;
+        p->hiding->store = log_store(p->log);
+        list_init(&p->hiding->queue_link);
+        list_push_back(&logs->all, &p->hiding->link);
+        logs->n++;
+    }
+    return p->hiding;
+}
+
+void hidden_close(struct partition *p)
+{
+    struct hiding *h = p->hiding;
+    if (h != NULL) {
+        store_count_hidden(h->store, h->counted, (struct hidden_bytes){ 0 });
+        list_remove(&h->link);
+        list_remove(&h->queue_link);
+        p->replicas->hidden_logs.n--;
+        p->hiding = NULL;
+        free(h);
+    }
+}
+
+void hiding_wake(struct hiding *h)
+{
+    struct replicas *r = h->partition->replicas;
+    list_remove(&h->queue_link);
+    list_push_back(&r->hidden_logs.queue, &h->queue_link);
+    loop_defer(r->loop, LOOP_ADVANCE, &r->hidden_logs.work);
+}
+
+/* ---- following the metadata -------------------------------------------------------------------*/
+
+static void hiding_end_wishes(struct hiding *h, const struct image_hidden *hidden, bool new_epoch)
+{
+    int64_t end = log_hidden_end(h->partition->log);
+    if (new_epoch || (h->move == HIDING_HIDES && end >= h->move_to) ||
+        (h->move == HIDING_SHOWS && end <= max_i64(h->move_to, hidden->released))) {
+        h->move = HIDING_STAYS;
+    }
+    if (new_epoch || hidden->released >= h->release_to || hidden_end(hidden) < h->release_to) {
+        h->release_to = 0;
+    }
+    if (new_epoch || hidden->n_steps == 0 || hidden->held_ms >= h->hold.renewed_ms) {
+        h->hold = (struct stray_hold){ 0 };
+    }
+}
+
+/* Returns true if the log has hidden records, or if its leader has to lower the recorded end. */
+static bool hiding_has_records(const struct partition *p, const struct image_hidden *hidden)
+{
+    return hidden->n_steps > 0 || hidden->released > log_start_offset(p->log);
+}
+
+bool hidden_follow(struct partition *p, const struct image_partition *state, bool new_epoch)
+{
+    const struct image_hidden *hidden = image_hidden_of(state);
+    if (p->log == NULL) {
+        return false;
+    }
+    int64_t before = log_hidden_end(p->log);
+    log_hide(p->log, hidden_end(hidden), hidden->epoch);
+    if (p->hiding != NULL || hiding_has_records(p, hidden)) {
+        hiding_end_wishes(hiding_of(p), hidden, new_epoch);
+        hiding_wake(p->hiding);
+    }
+    return log_hidden_end(p->log) != before;
+}
+
+/* ---- deciding ---------------------------------------------------------------------------------*/
+
+/* A topic that is being restored needs the records in the bucket until its copy is complete. */
+static bool hiding_may_delete(const struct partition *p)
+{
+    return p->role == PARTITION_LEADER && p->topic->kind != TOPIC_KIND_RESTORING &&
+           replicas_may_delete(p->replicas);
+}
+
+static void hiding_release_due(struct partition *p, struct image_hidden *hidden)
+{
+    const struct replicas *r = p->replicas;
+    while (hidden->n_steps > 0 && r->trusted_clock != NULL && hiding_may_delete(p) &&
+           hiding_step_ends_ms(p, hidden, 0) <= trusted_clock_ms(r->trusted_clock)) {
+        hidden_release(hidden, hidden->ends[0]);
+    }
+}
+
+static void hiding_move(const struct hiding *h, struct image_hidden *hidden)
+{
+    struct partition *p = h->partition;
+    hidden_lower(hidden, log_hidden_end(p->log)); /* rule H3 */
+    for (int32_t i = 0; i < hidden->n_steps; i++) {
+        if (hidden->since_ms[i] == 0) {
+            hidden->since_ms[i] = kept_now_ms(p->replicas);
+        }
+    }
+    if (h->move == HIDING_SHOWS) {
+        hidden_lower(hidden, max_i64(h->move_to, hidden->released)); /* rule H4 */
+    } else if (h->move == HIDING_HIDES) {
+        check(h->move_to <= p->high_watermark); /* rule H1 */
+        int64_t span_ms = kept_records_ends_ms(p, 0, NULL) / HIDING_SPANS;
+        hidden_raise(hidden, h->move_to, h->move_ms, max_i64(span_ms, 1));
+    }
+    hidden_release(hidden, log_start_offset(p->log));
+}
+
+/* Returns false if the metadata needs no change. */
+static bool hiding_decide(const struct hiding *h, struct image_hidden *ret_next)
+{
+    struct partition *p = h->partition;
+    const struct image_hidden *now = hiding_metadata(p);
+    *ret_next = *now;
+    if (p->role == PARTITION_LEADER) {
+        hiding_move(h, ret_next);
+    }
+    if (h->hold.renewed_ms > 0 && ret_next->n_steps > 0) {
+        ret_next->holder = h->hold.target;
+        ret_next->held_ms = h->hold.renewed_ms;
+    }
+    hidden_release(ret_next, h->release_to);
+    hiding_release_due(p, ret_next);
+    if (hidden_equal(ret_next, now)) {
+        return false;
+    }
+    ret_next->version++;
+    if (p->role == PARTITION_LEADER) {
+        ret_next->epoch = p->leader_epoch;
+    }
+    check(hidden_is_valid(ret_next));
+    check(p->role == PARTITION_LEADER || hidden_end(ret_next) == hidden_end(now)); /* rule H1 */
+    return true;
+}
+
+/* ---- working ----------------------------------------------------------------------------------*/
+
+/* A full disk may keep the metadata from changing. Only the leader shows records, so it needs no
+ * release for its own wish, unless an undo is under way (rule H6). The start of a remote range
+ * moves later, when an undo may have begun. */
+static void hiding_delete_released(const struct hiding *h)
+{
+    struct partition *p = h->partition;
+    bool is_urgent =
+        h->move != HIDING_SHOWS && store_is_full(h->store) && remote_range(p->remote) == NULL;
+    int64_t start = is_urgent ? hiding_released(h) : hiding_restorable_start(p);
+    if (start > log_start_offset(p->log) && start <= p->high_watermark && hiding_may_delete(p)) {
+        check(start <= log_visible_start(p->log)); /* rule H4 */
+        partition_delete_records(p, start);
+    }
+}
+
+/* A follower on a full disk takes no response from its leader while its appends wait for this very
+ * space, so the follower cannot wait for the leader's log start. */
+static void hiding_delete_on_follower(struct partition *p)
+{
+    int64_t start = min_i64(hiding_restorable_start(p), p->high_watermark);
+    if (p->role == PARTITION_FOLLOWER && start > log_start_offset(p->log) &&
+        store_is_full(log_store(p->log)) && remote_range(p->remote) == NULL &&
+        p->following.discard.op == NULL && p->topic->kind != TOPIC_KIND_RESTORING &&
+        replicas_may_delete(p->replicas)) {
+        log_move_start(p->log, start, NULL, NULL);
+    }
+}
+
+static void hiding_count(struct hiding *h)
+{
+    struct partition *p = h->partition;
+    struct hidden_bytes bytes = { .all = log_hidden_size(p->log) };
+    uint64_t released = log_size_below(p->log, hiding_released(h));
+    bytes.unheld = hidden_is_held(p) ? min_u64(released, bytes.all) : bytes.all;
+    check(h->store == log_store(p->log));
+    store_count_hidden(h->store, h->counted, bytes);
+    h->counted = bytes;
+    if (released == 0) {
+        h->stuck_ns = 0;
+    } else if (h->stuck_ns == 0 || h->stuck_start != log_local_start(p->log)) {
+        h->stuck_start = log_local_start(p->log);
+        h->stuck_ns = loop_now_ns(p->replicas->loop);
+    }
+}
+
+static void hiding_answered(void *arg, enum kafka_error error, const void *response)
+{
+    struct hidden_logs *logs = arg;
+    (void)error, (void)response;
+    logs->request = NULL;
+    while (!list_empty(&logs->waiting)) {
+        hiding_wake(container_of(list_first(&logs->waiting), struct hiding, queue_link));
+    }
+}
+
+static void hiding_work(struct loop_task *task)
+{
+    struct replicas *r = container_of(task, struct replicas, hidden_logs.work);
+    struct hidden_logs *logs = &r->hidden_logs;
+    struct meta_set_hidden_request request = { 0 };
+    struct arena arena = { 0 };
+    size_t n_max = min_u64(logs->n, HIDING_BATCH);
+    request.changes = arena_zalloc_array(&arena, n_max, sizeof *request.changes);
+    for (size_t n = 0; n < n_max && !list_empty(&logs->queue); n++) {
+        struct hiding *h = container_of(list_pop_front(&logs->queue), struct hiding, queue_link);
+        struct partition *p = h->partition;
+        struct image_hidden next;
+        hiding_delete_released(h);
+        hiding_delete_on_follower(p);
+        hiding_count(h);
+        if (!hiding_decide(h, &next)) {
+            if (h->move == HIDING_STAYS && !hiding_has_records(p, &next)) {
+                hidden_close(p);
+            }
+        } else if (logs->request != NULL) {
+            list_push_back(&logs->waiting, &h->queue_link);
+        } else {
+            struct meta_set_hidden_request_change *change = &request.changes[request.n_changes++];
+            const struct image_hidden *sent = arena_dup(&arena, &next, sizeof next);
+            change->topic_id = p->topic->id;
+            change->partition = p->index;
+            change->leader_epoch = p->leader_epoch;
+            HIDDEN_EXPORT(change, sent);
+        }
+        if (!loop_spend(r->loop, 1)) {
+            break;
+        }
+    }
+    if (request.n_changes > 0) {
+        uint64_t deadline_ns = loop_now_ns(r->loop) + HIDING_TIMEOUT_S * NS_PER_S;
+        logs->request = meta_set_hidden(r->meta, &request, deadline_ns, hiding_answered, logs);
+    }
+    if (!list_empty(&logs->queue)) {
+        loop_defer(r->loop, LOOP_NEXT, task);
+    }
+    arena_release(&arena);
+}
+
+void hidden_logs_tick(struct replicas *r)
+{
+    struct hidden_logs *logs = &r->hidden_logs;
+    for (size_t n = min_u64(logs->n, HIDING_TICK_MAX); n > 0; n--) {
+        struct hiding *h = container_of(list_pop_front(&logs->all), struct hiding, link);
+        list_push_back(&logs->all, &h->link);
+        hiding_wake(h);
+    }
+}
+
+void hidden_logs_init(struct replicas *r)
+{
+    list_init(&r->hidden_logs.all);
+    list_init(&r->hidden_logs.queue);
+    list_init(&r->hidden_logs.waiting);
+    loop_task_init(&r->hidden_logs.work, hiding_work);
+}
+
+void hidden_logs_release(struct replicas *r)
+{
+    struct hidden_logs *logs = &r->hidden_logs;
+    check(logs->n == 0);
+    loop_task_cancel(&logs->work);
+    if (logs->request != NULL) {
+        meta_cancel(r->meta, logs->request);
+        logs->request = NULL;
+    }
+}
+
+/* ---- wishes -----------------------------------------------------------------------------------*/
+
+/* A disk that has refused appends regains a little room when its unwritten records are written. */
+static bool hiding_disk_is_full(struct store *store)
+{
+    struct store_space space;
+    store_space(store, &space);
+    uint64_t slack = min_u64(MIB(64), space.total / 50);
+    return store_is_full(store) || (space.total > 0 && space.available < space.reserved + slack);
+}
+
+bool hidden_hide(struct partition *p, int64_t offset, int64_t since_ms)
+{
+    bool is_urgent = hiding_disk_is_full(log_store(p->log)) && !partition_needs_bucket(p);
+    if ((is_urgent || kept_records_ends_ms(p, 0, NULL) == 0) && !hidden_is_held(p)) {
+        return false;
+    }
+    offset = min_i64(offset, p->high_watermark); /* a new leader's may lag behind the bucket */
+    if (p->role == PARTITION_LEADER && offset > log_visible_start(p->log)) {
+        struct hiding *h = hiding_of(p);
+        h->move_to = h->move == HIDING_HIDES ? max_i64(h->move_to, offset) : offset;
+        h->move_ms = max_i64(h->move_ms, since_ms);
+        h->move = HIDING_HIDES;
+        hiding_wake(h);
+    }
+    return true;
+}
+
+int hidden_show(struct partition *p, int64_t start, int64_t end)
+{
+    if (p->role != PARTITION_LEADER) {
+        return -EPERM;
+    }
+    int64_t visible_start = log_visible_start(p->log);
+    if (visible_start > end || (hidden_is_moving(p) && p->hiding->move == HIDING_HIDES)) {
+        return -ESTALE;
+    }
+    if (visible_start <= max_i64(start, hiding_restorable_start(p))) {
+        return 0;
+    }
+    struct hiding *h = hiding_of(p);
+    if (h->move != HIDING_SHOWS || h->move_to != start) {
+        h->move = HIDING_SHOWS;
+        h->move_to = start;
+        hiding_wake(h);
+    }
+    return -EINPROGRESS;
+}
+
+bool hidden_drop(struct partition *p, int64_t end)
+{
+    const struct image_hidden *hidden = hiding_metadata(p);
+    end = min_i64(end, hidden_end(hidden));
+    if (hidden->released < end && p->log != NULL && hiding_of(p)->release_to < end) {
+        p->hiding->release_to = end;
+        hiding_wake(p->hiding);
+    }
+    return hidden->released >= end;
+}
+
+/* The metadata has one hold. Two restores share a hold without a target, which lasts for
+ * STRAY_HOLD_MIN_MS whatever becomes of either restore. */
+bool hidden_hold(struct partition *p, const struct uuid *target)
+{
+    const struct image_hidden *hidden = hiding_metadata(p);
+    int64_t now_ms = kept_now_ms(p->replicas);
+    bool is_held = hidden_is_held(p);
+    bool is_shared =
+        is_held && !uuid_is_zero(&hidden->holder) && !uuid_equal(&hidden->holder, target);
+    if (hidden->n_steps == 0 || p->log == NULL) {
+        return false;
+    }
+    if (is_held && !is_shared && now_ms - hidden->held_ms < HIDING_RENEWAL_MS) {
+        return true;
+    }
+    struct hiding *h = hiding_of(p);
+    if (h->hold.renewed_ms == 0) {
+        h->hold = (struct stray_hold){ .target = is_shared ? UUID_ZERO : *target,
+                                       .renewed_ms = max_i64(now_ms, hidden->held_ms + 1) };
+        hiding_wake(h);
+    }
+    return false;
+}
+
+/* ---- describing -------------------------------------------------------------------------------*/
+
+/* Estimates the bytes of the stored records [start, end). The result is at least 1. */
+static uint64_t hiding_estimate_bytes(const struct partition *p, int64_t start, int64_t end)
+{
+    const struct image_remote *range = remote_range(p->remote);
+    int64_t local_start = log_local_start(p->log);
+    uint64_t from_start = log_bytes_from(p->log, max_i64(start, local_start));
+    uint64_t bytes =
+        from_start - min_u64(from_start, log_bytes_from(p->log, max_i64(end, local_start)));
+    if (range != NULL && start < local_start && range->start < range->end) {
+        double share =
+            (double)(min_i64(end, local_start) - start) / (double)(range->end - range->start);
+        bytes += (uint64_t)((double)range->bytes * share);
+    }
+    return max_u64(bytes, 1);
+}
+
+bool hidden_find(struct partition *p, struct hidden_records *ret_records)
+{
+    if (p->hiding == NULL) {
+        return false;
+    }
+    const struct image_hidden *hidden = hiding_metadata(p);
+    int64_t start = hiding_restorable_start(p), end = log_visible_start(p->log);
+    if (start >= end || hidden->n_steps == 0) {
+        return false;
+    }
+    int64_t ends_ms = hiding_step_ends_ms(p, hidden, 0);
+    *ret_records = (struct hidden_records){
+        .start = start,
+        .end = end,
+        .bytes = hiding_estimate_bytes(p, start, end),
+        .since_ms = hidden->since_ms[hidden->n_steps - 1],
+        .ends_ms = ends_ms,
+        .holder = ends_ms == GRACE_HELD
+                      ? image_topic_by_id(meta_image(p->replicas->meta), &hidden->holder)
+                      : NULL,
+    };
+    return true;
+}
+
+/* A lowered retention hides whole segments of the leader. The segments of another leader, or of the
+ * bucket, may have some of those records beside younger records, and so seem not to expire. */
+static bool hiding_shares_segment(struct partition *p, int64_t start)
+{
+    const struct replicas *r = p->replicas;
+    const struct image *image = meta_image(r->meta);
+    const struct image_topic *topic = image_topic_by_id(image, &p->topic->id);
+    int64_t lowered_ms =
+        topic != NULL ? kept_lowered_ms(image, topic, config_layers_of(image, r->node_id, r->file))
+                      : 0;
+    if (lowered_ms == 0 || kept_now_ms(r) >= kept_records_ends_ms(p, lowered_ms, NULL)) {
+        return false;
+    }
+    int64_t end = remote_segment_end(p->remote, start);
+    if (end < 0) {
+        end = log_start_freeing(p->log, log_size_below(p->log, start) + 1);
+    }
+    return end > log_visible_start(p->log);
+}
+
+int hidden_plan(struct partition *p, int64_t *ret_start)
+{
+    if (p->role != PARTITION_LEADER) {
+        return -EPERM;
+    }
+    const struct replicas *r = p->replicas;
+    const struct log_config *config = &p->topic->config.log;
+    const struct log_limits limits = {
+        .now_ms = r->trusted_clock != NULL ? trusted_clock_ms(r->trusted_clock) : kept_now_ms(r),
+        .ms = config->retention_ms,
+        .bytes = config->retention_bytes,
+        .from = hiding_restorable_start(p),
+        .below = INT64_MAX,
+    };
+    int64_t start = limits.from;
+    if (config->delete_old && !mirrored_is_read_only(p)) {
+        if (remote_range(p->remote) == NULL) {
+            start = log_expired_end(p->log, &limits);
+        } else if (!remote_find_expired(p->remote, limits.now_ms, &start)) {
+            return -EAGAIN;
+        }
+    }
+    int64_t end = log_visible_start(p->log);
+    bool is_remainder = start > limits.from && start < end && hiding_shares_segment(p, start);
+    *ret_start = is_remainder ? end : min_i64(start, end);
+    return 0;
+}

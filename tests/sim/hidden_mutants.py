@@ -1,0 +1,54 @@
+"""Planted bugs of hidden records (docs/develop/hidden-records.md), for tests/sim/mutants."""
+
+HIDING = "src/replica/hidden/hiding.c"
+
+MUTANTS = {
+    "hidden-trim-answered-before-the-commit (H1)": (
+        "src/api/handlers/21_delete_records.c",
+        "if (error != KAFKA_NONE || partition_deleted_end(p) >= trim->offset) {",
+        "if (error != KAFKA_NONE || partition_deleted_end(p) >= 0) {",
+        "scripted", "a_trim_outlives_its_leader",
+    ),
+    "hidden-version-is-ignored (H2)": (
+        "src/meta/image/image_hidden.c",
+        "after->version == before->version + 1 &&",
+        "after->version >= before->version &&",
+        "scripted", "a_late_drop_follows_an_undo",
+    ),
+    "hidden-epoch-is-ignored (H3)": (
+        "src/storage/truncate/log_hidden.c",
+        "return min_i64(log->hidden.end, end >= 0 ? end : log->end);",
+        "return min_i64(log->hidden.end, log->end);",
+        "scripted", "a_later_epoch_reuses_hidden_offsets",
+    ),
+    "hidden-deleted-without-a-release (H4)": (
+        HIDING,
+        "is_urgent ? hiding_released(h) : hiding_restorable_start(p);",
+        "is_urgent ? hiding_released(h) : log_visible_start(p->log);",
+        "scripted", "a_trim_outlives_its_leader",
+    ),
+    "hidden-follower-awaits-its-leader (H4)": (
+        HIDING,
+        "        hiding_delete_on_follower(p);",
+        "        (void)hiding_delete_on_follower;",
+        "scripted", "a_full_follower_frees_hidden_records",
+    ),
+    "hidden-space-counts-only-until-the-deletion (H4)": (
+        "src/storage/truncate/log_hidden.c",
+        "FREEING_S = 3",
+        "FREEING_S = 0",
+        "scripted", "a_full_leader_frees_hidden_records",
+    ),
+    "hidden-records-count-for-retention (H5)": (
+        "src/storage/truncate/retention.c",
+        ".from = start,",
+        ".from = 0,",
+        "scripted", "retention_judges_the_visible_records",
+    ),
+    "hidden-lowered-retention-deletes (H5)": (
+        "src/replica/kept_logs.c",
+        "if (now_ms < ends_ms || spares_hidden || hidden_is_held(p)) {",
+        "if (spares_hidden || hidden_is_held(p)) {",
+        "scripted", "retention_judges_the_visible_records",
+    ),
+}

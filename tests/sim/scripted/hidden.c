@@ -1,0 +1,235 @@
+/* Scripted lives of hidden records. The rules are in docs/develop/hidden-records.md. */
+#include "scripted.h"
+
+#include <chronik/meta/hidden.h>
+#include <chronik/replica/hidden.h>
+#include <errno.h>
+
+#include "storage/internal.h"
+
+static void hidden_trimmed(void *arg, const void *response)
+{
+    const struct delete_records_response *in = response;
+    *(bool *)arg = in != NULL && in->topics->partitions->error == KAFKA_NONE;
+}
+
+/* Trims t0 to its end, and returns that offset at the moment of the response. */
+static int64_t step_trim(struct life *life, const struct node *leader)
+{
+    bool *is_done = mem_zalloc(sizeof *is_done);
+    struct delete_records_request_partition partition = {
+        .offset = replica_on(leader, "t0")->high_watermark
+    };
+    struct delete_records_request_topic topic = { .name = text_of("t0"),
+                                                  .partitions = &partition,
+                                                  .n_partitions = 1 };
+    const struct delete_records_request request = { .topics = &topic,
+                                                    .n_topics = 1,
+                                                    .timeout_ms = 10000 };
+    history_delete(&life->history, 0, partition.offset);
+    client_ask(&life->client, (unsigned)leader->id - 1, &wire_delete_records, 2, &request,
+               10 * NS_PER_S, hidden_trimmed, is_done);
+    AWAIT(*is_done);
+    history_deleted(&life->history, 0, partition.offset);
+    life->history.keys[0].delete_unsure = 0;
+    return partition.offset;
+}
+
+static void step_show(struct life *life, struct node *leader, int64_t end)
+{
+    history_undo(&life->history, 0, 0, end);
+    struct machine *was = machine_enter(&leader->machine);
+    int error = hidden_show(replica_on(leader, "t0"), 0, end);
+    machine_leave(was);
+    EXPECT(error == -EINPROGRESS);
+}
+
+static void step_drop(struct node *node, int64_t end)
+{
+    struct machine *was = machine_enter(&node->machine);
+    hidden_drop(replica_on(node, "t0"), end);
+    machine_leave(was);
+}
+
+/* Returns a follower of t0 that is not the controller, or NULL. */
+static struct node *hidden_plain_follower(struct life *life)
+{
+    for (struct node *node = life->nodes; node < life->nodes + life->plan.n_nodes; node++) {
+        const struct partition *p = replica_on(node, "t0");
+        if (p != NULL && p->role == PARTITION_FOLLOWER && node != node_in_control(life)) {
+            return node;
+        }
+    }
+    return NULL;
+}
+
+/* H1 and H4. The next leader hides the records of a confirmed trim, and can still show them. */
+static void a_trim_outlives_its_leader(struct life *life)
+{
+    step_write(life, -1);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER), *successor;
+    int64_t end = step_trim(life, leader);
+    node_kill(leader);
+    AWAIT((successor = node_in_role(life, "t0", PARTITION_LEADER)) != NULL);
+    const struct partition *p = replica_on(successor, "t0");
+    EXPECT(log_visible_start(p->log) == end);
+    step_sleep(2000);
+    EXPECT(log_start_offset(p->log) == 0);
+    step_show(life, successor, end);
+    AWAIT(log_visible_start(p->log) == 0);
+    node_start(leader);
+}
+
+/* H2. A follower's drop reaches the controller after an undo. */
+static void a_late_drop_follows_an_undo(struct life *life)
+{
+    step_write(life, -1);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    struct node *follower = hidden_plain_follower(life);
+    const struct partition *p = replica_on(leader, "t0");
+    int64_t end = step_trim(life, leader);
+    AWAIT(log_visible_start(replica_on(follower, "t0")->log) == end);
+    network_clog(&follower->machine, &node_in_control(life)->machine, 400 * NS_PER_MS);
+    step_drop(follower, end);
+    step_show(life, leader, end);
+    AWAIT(log_visible_start(p->log) == 0);
+    step_sleep(2000);
+    EXPECT(log_visible_start(p->log) == 0);
+}
+
+/* H4. The records that were dropped do not return, and the others do. */
+static void an_undo_follows_a_drop(struct life *life)
+{
+    step_write(life, -1);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(leader, "t0");
+    int64_t end = step_trim(life, leader);
+    step_drop(leader, end / 2);
+    AWAIT(image_hidden_of(partition_metadata(p))->released == end / 2);
+    step_show(life, leader, end);
+    AWAIT(log_visible_start(p->log) == end / 2);
+    AWAIT(log_start_offset(p->log) == end / 2);
+}
+
+/* H3. The winner of an unclean election writes to offsets that are hidden, before the controller
+ * has heard of its lower end. Its records are visible. */
+static void a_later_epoch_reuses_hidden_offsets(struct life *life)
+{
+    watch_allow_loss(life->watch);
+    step_write(life, -1);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    struct node *follower = node_in_role(life, "t0", PARTITION_FOLLOWER);
+    int64_t shared_end = log_end(replica_on(follower, "t0")->log);
+    step_stop(follower);
+    step_write(life, -1);
+    int64_t end = step_trim(life, leader);
+    node_kill(leader);
+    node_start(follower);
+    AWAIT(replica_on(follower, "t0") != NULL && replica_on(follower, "t0")->leader == follower->id);
+    const struct partition *p = replica_on(follower, "t0");
+    EXPECT(log_end(p->log) < end);
+    const struct node *third = &life->nodes[6 - leader->id - follower->id - 1];
+    network_clog(&follower->machine, &third->machine, 500 * NS_PER_MS);
+    struct producer *producer = step_produce(life, -1);
+    AWAIT(p->high_watermark > shared_end);
+    producer_finish(producer);
+    EXPECT(hidden_end(image_hidden_of(partition_metadata(p))) == end);
+    EXPECT(log_visible_start(p->log) == shared_end);
+    AWAIT(hidden_end(image_hidden_of(partition_metadata(p))) == shared_end);
+    EXPECT(log_visible_start(p->log) == shared_end);
+    node_start(leader);
+}
+
+static void hidden_check_often(struct life_plan *plan)
+{
+    plan->check_ms = 100;
+    plan->producers[0].pause_ns = NS_PER_MS;
+}
+
+/* H5. The size of the hidden records does not count for retention.bytes, so they outlast the
+ * records that follow them. A lowered retention then hides these records too. */
+static void retention_judges_the_visible_records(struct life *life)
+{
+    struct node *node = life->nodes;
+    const struct partition *p = replica_on(node, "t0");
+    struct producer *producer = step_produce(life, -1);
+    AWAIT(log_size(p->log) >= 30000);
+    producer_finish(producer);
+    AWAIT(producer_is_done(producer));
+    int64_t end = step_trim(life, node);
+    producer = step_produce(life, -1);
+    AWAIT(log_size(p->log) >= 60000);
+    producer_finish(producer);
+    step_sleep(1000);
+    EXPECT(log_start_offset(p->log) == 0 && log_visible_start(p->log) == end);
+
+    history_delete(&life->history, 0, log_end(p->log));
+    operator_set(&life->client, 0, "t0", "retention.bytes", "15000");
+    AWAIT(log_visible_start(p->log) > end);
+    step_sleep(1000);
+    EXPECT(log_start_offset(p->log) == 0 && log_visible_size(p->log) >= 15000);
+    operator_set(&life->client, 0, "t0", "retention.bytes", "-1");
+    AWAIT(p->topic->config.log.retention_bytes < 0);
+}
+
+/* Hides more than a megabyte, and lets another program fill a replica's disk. Appends then wait for
+ * the space of the hidden records, and none is refused. */
+static void step_fill_after_trim(struct life *life, enum partition_role role)
+{
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    struct node *node = node_in_role(life, "t0", role);
+    const struct partition *p = replica_on(node, "t0");
+    struct store *store = log_store(p->log);
+    life->plan.producers[0].bytes_max = 30000;
+    struct producer *producer = step_produce(life, -1);
+    AWAIT(log_size(p->log) >= MIB(1));
+    producer_finish(producer);
+    AWAIT(producer_is_done(producer));
+    int64_t end = step_trim(life, leader);
+    AWAIT(store->slabs.unwritten_bytes == 0);
+
+    life->plan.producers[0].bytes_max = 300;
+    producer = step_produce(life, -1);
+    step_fill_disk(node, room_kept(store) - 2000);
+    AWAIT(store_is_full(store));
+    for (uint64_t end_ns = world->now_ns + 5 * NS_PER_S; store_writable(store) != 0;) {
+        EXPECT(store_writable(store) != -ENOSPC);
+        EXPECT(world_step(end_ns));
+    }
+    EXPECT(log_start_offset(p->log) == end);
+    producer_finish(producer);
+    node->machine.drive.taken = 0;
+}
+
+static void a_full_leader_frees_hidden_records(struct life *life)
+{
+    step_fill_after_trim(life, PARTITION_LEADER);
+}
+
+static void a_full_follower_frees_hidden_records(struct life *life)
+{
+    step_fill_after_trim(life, PARTITION_FOLLOWER);
+}
+
+const struct scenario HIDDEN_SCENARIOS[] = {
+    { .name = "a_trim_outlives_its_leader", .n_nodes = 3, .run = a_trim_outlives_its_leader },
+    { .name = "a_late_drop_follows_an_undo", .n_nodes = 3, .run = a_late_drop_follows_an_undo },
+    { .name = "an_undo_follows_a_drop", .n_nodes = 3, .run = an_undo_follows_a_drop },
+    { .name = "a_later_epoch_reuses_hidden_offsets",
+      .n_nodes = 3,
+      .replication = 2,
+      .topic_configs = "min.insync.replicas=1 unclean.leader.election.enable=true",
+      .run = a_later_epoch_reuses_hidden_offsets },
+    { .name = "retention_judges_the_visible_records",
+      .topic_configs = "internal.segment.bytes=4096 retention.bytes=45000",
+      .adjust = hidden_check_often,
+      .run = retention_judges_the_visible_records },
+    { .name = "a_full_leader_frees_hidden_records",
+      .topic_configs = "internal.segment.bytes=100000",
+      .run = a_full_leader_frees_hidden_records },
+    { .name = "a_full_follower_frees_hidden_records",
+      .n_nodes = 3,
+      .topic_configs = "internal.segment.bytes=100000",
+      .run = a_full_follower_frees_hidden_records },
+    { 0 },
+};
