@@ -136,9 +136,25 @@ static void manifest_replace(struct remote_storage *storage, struct manifest **p
     *place = manifest;
 }
 
+/* A new manifest was copied before its commit, and leaves may have been loaded since then. */
+static void manifest_inherit_timestamps(struct manifest *manifest, const struct manifest *previous)
+{
+    for (size_t i = 0; i < manifest->n_leaves; i++) {
+        struct manifest_leaf *leaf = &manifest->leaves[i];
+        const struct manifest_leaf *known =
+            leaf->max_timestamp == INT64_MAX ? manifest_leaf_named(previous, &leaf->name) : NULL;
+        if (known != NULL && known->n_segments == leaf->n_segments) {
+            leaf->max_timestamp = known->max_timestamp;
+        }
+    }
+}
+
 void manifest_load_set(struct manifest_load *load, struct manifest *manifest)
 {
     struct remote_partition *rp = load->rp;
+    if (manifest != NULL && load->manifest != NULL) {
+        manifest_inherit_timestamps(manifest, load->manifest);
+    }
     if (load->is_evictable && load->manifest != NULL) {
         list_remove(&load->link);
     }
