@@ -40,6 +40,7 @@ chronik_layer(replica
     follow/refetch.c
     follow/throttle.c
     hidden/hiding.c
+    hidden/hiding_plan.c
     hidden/hiding_read.c
     hidden/hiding_space.c
     remote/failures.c

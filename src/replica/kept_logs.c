@@ -269,18 +269,27 @@ int kept_trim_records(struct partition *p, int64_t offset)
     return is_hidden ? 0 : partition_delete_records(p, offset);
 }
 
+int64_t kept_lowering_ends_ms(struct partition *p)
+{
+    const struct replicas *r = p->replicas;
+    const struct image *image = meta_image(r->meta);
+    const struct image_topic *topic = image_topic_by_id(image, &p->topic->id);
+    int64_t since_ms =
+        topic != NULL ? kept_lowered_ms(image, topic, config_layers_of(image, r->node_id, r->file))
+                      : 0;
+    return since_ms > 0 ? kept_records_ends_ms(p, since_ms, NULL) : 0;
+}
+
 /* Rule H5. The records that were hidden late in the period after a lowering still have their own
  * period. Further records go with the last of them, so that hiding ends. */
 bool kept_expire_records(struct partition *p, int64_t offset, bool spares_hidden)
 {
     struct replicas *r = p->replicas;
     const struct image *image = meta_image(r->meta);
-    const struct image_topic *topic = image_topic_by_id(image, &p->topic->id);
-    if (topic == NULL || image_level(image) < LEVEL_OF_UNDOING) {
+    if (image_topic_by_id(image, &p->topic->id) == NULL || image_level(image) < LEVEL_OF_UNDOING) {
         return false;
     }
-    int64_t since_ms = kept_lowered_ms(image, topic, config_layers_of(image, r->node_id, r->file));
-    int64_t ends_ms = since_ms > 0 ? kept_records_ends_ms(p, since_ms, NULL) : 0;
+    int64_t ends_ms = kept_lowering_ends_ms(p);
     int64_t now_ms = kept_now_ms(r);
     if (image_level(image) < LEVEL_OF_HIDING) {
         return now_ms < ends_ms && kept_delete_records(p, offset, "the retention was lowered") == 0;
@@ -288,7 +297,7 @@ bool kept_expire_records(struct partition *p, int64_t offset, bool spares_hidden
     if (now_ms < ends_ms || spares_hidden || hidden_is_held(p)) {
         return hidden_hide(p, offset, now_ms);
     }
-    return since_ms > 0 && now_ms < kept_records_ends_ms(p, ends_ms, NULL) &&
+    return ends_ms > 0 && now_ms < kept_records_ends_ms(p, ends_ms, NULL) &&
            log_visible_start(p->log) > log_start_offset(p->log) && hidden_hide(p, offset, ends_ms);
 }
 

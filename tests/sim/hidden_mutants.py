@@ -23,14 +23,14 @@ MUTANTS = {
     ),
     "hidden-deleted-without-a-release (H4)": (
         HIDING,
-        "is_urgent ? hiding_released(h) : hiding_restorable_start(p);",
-        "is_urgent ? hiding_released(h) : log_visible_start(p->log);",
+        "  : hiding_restorable_start(p);",
+        "  : log_visible_start(p->log);",
         "scripted", "a_trim_outlives_its_leader",
     ),
     "hidden-follower-awaits-its-leader (H4)": (
         HIDING,
-        "        hiding_delete_on_follower(p);",
-        "        (void)hiding_delete_on_follower;",
+        "bool may_go_ahead = p->role == PARTITION_FOLLOWER &&",
+        "bool may_go_ahead = false &&",
         "scripted", "a_full_follower_frees_hidden_records",
     ),
     "hidden-space-counts-only-until-the-deletion (H4)": (
@@ -50,5 +50,17 @@ MUTANTS = {
         "if (now_ms < ends_ms || spares_hidden || hidden_is_held(p)) {",
         "if (spares_hidden || hidden_is_held(p)) {",
         "scripted", "retention_judges_the_visible_records",
+    ),
+    "hidden-plan-ignores-a-pending-deletion (H7)": (
+        "src/replica/hidden/hiding_plan.c",
+        "if (remote_next_start(p->remote) > start) {",
+        "if (remote_next_start(p->remote) < 0) {",
+        "scripted", "a_plan_awaits_a_deletion",
+    ),
+    "hidden-start-is-confirmed-without-a-lease (H8)": (
+        HIDING,
+        "return p->hiding != NULL && p->replicas->facts.has_quorum_elsewhere &&",
+        "return false && p->replicas->facts.has_quorum_elsewhere &&",
+        "scripted", "an_isolated_leader_misses_an_undo",
     ),
 }

@@ -49,6 +49,10 @@ bool kept_expire_records(struct partition *p, int64_t offset, bool spares_hidden
  * GRACE_HELD. `hold` may be NULL. */
 int64_t kept_records_ends_ms(struct partition *p, int64_t since_ms, const struct stray_hold *hold);
 
+/* Returns the wall clock time at which the grace period after the last lowering of the topic's
+ * retention ends, or 0 if no retention was lowered. */
+int64_t kept_lowering_ends_ms(struct partition *p);
+
 /* Returns the wall clock time at which a grace period begins now. */
 int64_t kept_now_ms(const struct replicas *r);
 

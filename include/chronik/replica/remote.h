@@ -132,6 +132,10 @@ bool remote_start_ends_loss(const struct remote_partition *rp, int64_t offset);
  * if the call has to be repeated after a download. */
 bool remote_find_expired(struct remote_partition *rp, int64_t now_ms, int64_t *start);
 
+/* On a leader, returns the log start that its next change of the range will have; otherwise 0.
+ * Accepts NULL. */
+int64_t remote_next_start(const struct remote_partition *rp);
+
 /* Returns the end of the remote segment by which retention judges that offset, or -1 if the disk
  * decides or the manifest is not loaded. Accepts NULL. */
 int64_t remote_segment_end(struct remote_partition *rp, int64_t offset);

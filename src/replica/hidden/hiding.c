@@ -9,7 +9,6 @@
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/kept.h>
 #include <chronik/meta/meta.h>
-#include <chronik/replica/mirrored.h>
 #include <chronik/replica/trusted_clock.h>
 #include <chronik/storage/log_remote.h>
 #include <errno.h>
@@ -29,7 +28,7 @@ const struct image_hidden *hiding_metadata(const struct partition *p)
     return image_hidden_of(partition_metadata(p));
 }
 
-static int64_t hiding_restorable_start(const struct partition *p)
+int64_t hiding_restorable_start(const struct partition *p)
 {
     int64_t released = min_i64(hiding_metadata(p)->released, log_hidden_end(p->log));
     return max_i64(released, log_start_offset(p->log));
@@ -41,9 +40,7 @@ int64_t hiding_released(const struct hiding *h)
     return max_i64(hiding_restorable_start(p), min_i64(h->release_to, log_hidden_end(p->log)));
 }
 
-/* Returns the time at which the grace period of that step ends, or GRACE_HELD. */
-static int64_t hiding_step_ends_ms(struct partition *p, const struct image_hidden *hidden,
-                                   int32_t i)
+int64_t hiding_step_ends_ms(struct partition *p, const struct image_hidden *hidden, int32_t i)
 {
     const struct stray_hold hold = { .target = hidden->holder, .renewed_ms = hidden->held_ms };
     return kept_records_ends_ms(p, hidden->since_ms[i], &hold);
@@ -147,8 +144,7 @@ bool hidden_follow(struct partition *p, const struct image_partition *state, boo
 /* A topic that is being restored needs the records in the bucket until its copy is complete. */
 static bool hiding_may_delete(const struct partition *p)
 {
-    return p->role == PARTITION_LEADER && p->topic->kind != TOPIC_KIND_RESTORING &&
-           replicas_may_delete(p->replicas);
+    return p->topic->kind != TOPIC_KIND_RESTORING && replicas_may_delete(p->replicas);
 }
 
 static void hiding_release_due(struct partition *p, struct image_hidden *hidden)
@@ -193,7 +189,9 @@ static bool hiding_decide(const struct hiding *h, struct image_hidden *ret_next)
         ret_next->held_ms = h->hold.renewed_ms;
     }
     hidden_release(ret_next, h->release_to);
-    hiding_release_due(p, ret_next);
+    if (p->role == PARTITION_LEADER) {
+        hiding_release_due(p, ret_next);
+    }
     if (hidden_equal(ret_next, now)) {
         return false;
     }
@@ -208,30 +206,43 @@ static bool hiding_decide(const struct hiding *h, struct image_hidden *ret_next)
 
 /* ---- working ----------------------------------------------------------------------------------*/
 
-/* A full disk may keep the metadata from changing. Only the leader shows records, so it needs no
- * release for its own wish, unless an undo is under way (rule H6). The start of a remote range
- * moves later, when an undo may have begun. */
+/* A disk that has refused appends regains a little room when its unwritten records are written. */
+static bool hiding_disk_is_full(struct store *store)
+{
+    struct store_space space;
+    store_space(store, &space);
+    uint64_t slack = min_u64(MIB(64), space.total / 50);
+    return store_is_full(store) || (space.total > 0 && space.available < space.reserved + slack);
+}
+
+/* Returns the log start that the replica may move to now. A full disk may keep the metadata from
+ * changing. Only the leader shows records, so it needs no release for its own wish, unless an undo
+ * is under way (rule H6). A follower on a full disk takes no response while its appends wait for
+ * this very space, so it cannot wait for its leader's log start. The start of a remote range moves
+ * later, when an undo may have begun, so tiered partitions take neither shortcut. */
+static int64_t hiding_deletable_end(const struct hiding *h)
+{
+    struct partition *p = h->partition;
+    bool is_urgent = remote_range(p->remote) == NULL && hiding_disk_is_full(h->store);
+    if (p->role == PARTITION_LEADER) {
+        return is_urgent && h->move != HIDING_SHOWS ? hiding_released(h)
+                                                    : hiding_restorable_start(p);
+    }
+    bool may_go_ahead = p->role == PARTITION_FOLLOWER && p->following.discard.op == NULL;
+    return is_urgent && may_go_ahead ? min_i64(hiding_restorable_start(p), p->high_watermark) : 0;
+}
+
 static void hiding_delete_released(const struct hiding *h)
 {
     struct partition *p = h->partition;
-    bool is_urgent =
-        h->move != HIDING_SHOWS && store_is_full(h->store) && remote_range(p->remote) == NULL;
-    int64_t start = is_urgent ? hiding_released(h) : hiding_restorable_start(p);
-    if (start > log_start_offset(p->log) && start <= p->high_watermark && hiding_may_delete(p)) {
-        check(start <= log_visible_start(p->log)); /* rule H4 */
-        partition_delete_records(p, start);
+    int64_t start = hiding_deletable_end(h);
+    if (start <= log_start_offset(p->log) || start > p->high_watermark || !hiding_may_delete(p)) {
+        return;
     }
-}
-
-/* A follower on a full disk takes no response from its leader while its appends wait for this very
- * space, so the follower cannot wait for the leader's log start. */
-static void hiding_delete_on_follower(struct partition *p)
-{
-    int64_t start = min_i64(hiding_restorable_start(p), p->high_watermark);
-    if (p->role == PARTITION_FOLLOWER && start > log_start_offset(p->log) &&
-        store_is_full(log_store(p->log)) && remote_range(p->remote) == NULL &&
-        p->following.discard.op == NULL && p->topic->kind != TOPIC_KIND_RESTORING &&
-        replicas_may_delete(p->replicas)) {
+    check(start <= log_visible_start(p->log)); /* rule H4 */
+    if (p->role == PARTITION_LEADER) {
+        partition_delete_records(p, start);
+    } else {
         log_move_start(p->log, start, NULL, NULL);
     }
 }
@@ -276,7 +287,6 @@ static void hiding_work(struct loop_task *task)
         struct partition *p = h->partition;
         struct image_hidden next;
         hiding_delete_released(h);
-        hiding_delete_on_follower(p);
         hiding_count(h);
         if (!hiding_decide(h, &next)) {
             if (h->move == HIDING_STAYS && !hiding_has_records(p, &next)) {
@@ -336,15 +346,6 @@ void hidden_logs_release(struct replicas *r)
 }
 
 /* ---- wishes -----------------------------------------------------------------------------------*/
-
-/* A disk that has refused appends regains a little room when its unwritten records are written. */
-static bool hiding_disk_is_full(struct store *store)
-{
-    struct store_space space;
-    store_space(store, &space);
-    uint64_t slack = min_u64(MIB(64), space.total / 50);
-    return store_is_full(store) || (space.total > 0 && space.available < space.reserved + slack);
-}
 
 bool hidden_hide(struct partition *p, int64_t offset, int64_t since_ms)
 {
@@ -417,94 +418,4 @@ bool hidden_hold(struct partition *p, const struct uuid *target)
         hiding_wake(h);
     }
     return false;
-}
-
-/* ---- describing -------------------------------------------------------------------------------*/
-
-/* Estimates the bytes of the stored records [start, end). The result is at least 1. */
-static uint64_t hiding_estimate_bytes(const struct partition *p, int64_t start, int64_t end)
-{
-    const struct image_remote *range = remote_range(p->remote);
-    int64_t local_start = log_local_start(p->log);
-    uint64_t from_start = log_bytes_from(p->log, max_i64(start, local_start));
-    uint64_t bytes =
-        from_start - min_u64(from_start, log_bytes_from(p->log, max_i64(end, local_start)));
-    if (range != NULL && start < local_start && range->start < range->end) {
-        double share =
-            (double)(min_i64(end, local_start) - start) / (double)(range->end - range->start);
-        bytes += (uint64_t)((double)range->bytes * share);
-    }
-    return max_u64(bytes, 1);
-}
-
-bool hidden_find(struct partition *p, struct hidden_records *ret_records)
-{
-    if (p->hiding == NULL) {
-        return false;
-    }
-    const struct image_hidden *hidden = hiding_metadata(p);
-    int64_t start = hiding_restorable_start(p), end = log_visible_start(p->log);
-    if (start >= end || hidden->n_steps == 0) {
-        return false;
-    }
-    int64_t ends_ms = hiding_step_ends_ms(p, hidden, 0);
-    *ret_records = (struct hidden_records){
-        .start = start,
-        .end = end,
-        .bytes = hiding_estimate_bytes(p, start, end),
-        .since_ms = hidden->since_ms[hidden->n_steps - 1],
-        .ends_ms = ends_ms,
-        .holder = ends_ms == GRACE_HELD
-                      ? image_topic_by_id(meta_image(p->replicas->meta), &hidden->holder)
-                      : NULL,
-    };
-    return true;
-}
-
-/* A lowered retention hides whole segments of the leader. The segments of another leader, or of the
- * bucket, may have some of those records beside younger records, and so seem not to expire. */
-static bool hiding_shares_segment(struct partition *p, int64_t start)
-{
-    const struct replicas *r = p->replicas;
-    const struct image *image = meta_image(r->meta);
-    const struct image_topic *topic = image_topic_by_id(image, &p->topic->id);
-    int64_t lowered_ms =
-        topic != NULL ? kept_lowered_ms(image, topic, config_layers_of(image, r->node_id, r->file))
-                      : 0;
-    if (lowered_ms == 0 || kept_now_ms(r) >= kept_records_ends_ms(p, lowered_ms, NULL)) {
-        return false;
-    }
-    int64_t end = remote_segment_end(p->remote, start);
-    if (end < 0) {
-        end = log_start_freeing(p->log, log_size_below(p->log, start) + 1);
-    }
-    return end > log_visible_start(p->log);
-}
-
-int hidden_plan(struct partition *p, int64_t *ret_start)
-{
-    if (p->role != PARTITION_LEADER) {
-        return -EPERM;
-    }
-    const struct replicas *r = p->replicas;
-    const struct log_config *config = &p->topic->config.log;
-    const struct log_limits limits = {
-        .now_ms = r->trusted_clock != NULL ? trusted_clock_ms(r->trusted_clock) : kept_now_ms(r),
-        .ms = config->retention_ms,
-        .bytes = config->retention_bytes,
-        .from = hiding_restorable_start(p),
-        .below = INT64_MAX,
-    };
-    int64_t start = limits.from;
-    if (config->delete_old && !mirrored_is_read_only(p)) {
-        if (remote_range(p->remote) == NULL) {
-            start = log_expired_end(p->log, &limits);
-        } else if (!remote_find_expired(p->remote, limits.now_ms, &start)) {
-            return -EAGAIN;
-        }
-    }
-    int64_t end = log_visible_start(p->log);
-    bool is_remainder = start > limits.from && start < end && hiding_shares_segment(p, start);
-    *ret_start = is_remainder ? end : min_i64(start, end);
-    return 0;
 }

@@ -30,6 +30,12 @@ struct hiding {
 /* Returns the partition's hidden records in the metadata. The result is never NULL. */
 const struct image_hidden *hiding_metadata(const struct partition *p);
 
+/* Returns the offset below which the records are deleted or released. */
+int64_t hiding_restorable_start(const struct partition *p);
+
+/* Returns the time at which the grace period of step `i` ends, or GRACE_HELD. */
+int64_t hiding_step_ends_ms(struct partition *p, const struct image_hidden *hidden, int32_t i);
+
 /* Returns the offset below which the records are deleted, released, or about to be released. */
 int64_t hiding_released(const struct hiding *h);
 

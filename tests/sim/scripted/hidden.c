@@ -140,6 +140,91 @@ static void a_later_epoch_reuses_hidden_offsets(struct life *life)
     node_start(leader);
 }
 
+struct hidden_answer {
+    bool is_done;
+    int16_t error; /* KAFKA_NETWORK_EXCEPTION: there was no response */
+};
+
+static void hidden_fetched(void *arg, const void *response)
+{
+    const struct fetch_response *in = response;
+    struct hidden_answer *answer = arg;
+    answer->is_done = true;
+    answer->error = in != NULL ? in->topics->partitions->error : KAFKA_NETWORK_EXCEPTION;
+}
+
+/* Returns the error of a consumer's fetch of the first offset of t0. */
+static int16_t step_fetch_first(struct life *life, const struct node *node)
+{
+    struct fetch_request_partition partition = fetch_request_partition_default;
+    struct fetch_request_topic topic = { .name = text_of("t0"),
+                                         .partitions = &partition,
+                                         .n_partitions = 1 };
+    struct fetch_request request = fetch_request_default;
+    struct hidden_answer answer;
+    partition.partition_max_bytes = 1000;
+    request.topics = &topic;
+    request.n_topics = 1;
+    do {
+        answer = (struct hidden_answer){ .is_done = false };
+        client_ask(&life->client, (unsigned)node->id - 1, &wire_fetch, 11, &request, NS_PER_S,
+                   hidden_fetched, &answer);
+        AWAIT(answer.is_done);
+    } while (answer.error == KAFKA_NETWORK_EXCEPTION);
+    return answer.error;
+}
+
+static void step_isolate(struct life *life, struct node *isolated, bool is_cut)
+{
+    for (struct node *node = life->nodes; node < life->nodes + life->plan.n_nodes; node++) {
+        if (node != isolated) {
+            network_cut(&node->machine, &isolated->machine, is_cut);
+            network_cut(&isolated->machine, &node->machine, is_cut);
+        }
+    }
+}
+
+/* H8. An isolated leader misses its successor's undo. OFFSET_OUT_OF_RANGE would make a consumer
+ * skip the records that have returned. */
+static void an_isolated_leader_misses_an_undo(struct life *life)
+{
+    step_write(life, -1);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(node_in_role(life, "t0", PARTITION_FOLLOWER), "t0");
+    int64_t end = step_trim(life, leader);
+    EXPECT(step_fetch_first(life, leader) == KAFKA_OFFSET_OUT_OF_RANGE);
+    step_isolate(life, leader, true);
+    AWAIT(p->leader > 0 && p->leader != leader->id);
+    struct node *successor = &life->nodes[p->leader - 1];
+    p = replica_on(successor, "t0");
+    AWAIT(p->role == PARTITION_LEADER);
+    step_show(life, successor, end);
+    AWAIT(log_visible_start(p->log) == 0);
+    EXPECT(log_visible_start(replica_on(leader, "t0")->log) == end);
+    EXPECT(step_fetch_first(life, leader) == KAFKA_NOT_LEADER_OR_FOLLOWER);
+    step_isolate(life, leader, false);
+}
+
+/* H7. An expiry has decided to delete the hidden records of a tiered partition, and the range has
+ * not moved yet. No plan promises those records. */
+static void a_plan_awaits_a_deletion(struct life *life)
+{
+    step_write(life, -1);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    struct partition *p = replica_on(leader, "t0");
+    AWAIT(remote_range(p->remote) != NULL && remote_range(p->remote)->manifest > 0);
+    int64_t end = step_trim(life, leader), start;
+    struct machine *was = machine_enter(&leader->machine);
+    EXPECT(hidden_plan(p, &start) == 0 && start == 0);
+    partition_delete_records(p, end);
+    EXPECT(hidden_plan(p, &start) == -EAGAIN);
+    machine_leave(was);
+    AWAIT(log_start_offset(p->log) == end);
+    was = machine_enter(&leader->machine);
+    EXPECT(hidden_plan(p, &start) == 0 && start == end);
+    machine_leave(was);
+}
+
 static void hidden_check_often(struct life_plan *plan)
 {
     plan->check_ms = 100;
@@ -220,6 +305,14 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .replication = 2,
       .topic_configs = "min.insync.replicas=1 unclean.leader.election.enable=true",
       .run = a_later_epoch_reuses_hidden_offsets },
+    { .name = "an_isolated_leader_misses_an_undo",
+      .n_nodes = 3,
+      .run = an_isolated_leader_misses_an_undo },
+    { .name = "a_plan_awaits_a_deletion",
+      .n_nodes = 3,
+      .has_bucket = true,
+      .topic_configs = "remote.storage.enable=true file.delete.delay.ms=60000",
+      .run = a_plan_awaits_a_deletion },
     { .name = "retention_judges_the_visible_records",
       .topic_configs = "internal.segment.bytes=4096 retention.bytes=45000",
       .adjust = hidden_check_often,

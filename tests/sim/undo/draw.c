@@ -106,6 +106,21 @@ static void draw_fill_disks(struct draw *d, uint64_t room_bytes)
     }
 }
 
+/* Returns the bytes of the largest metadata log, which grows by whole segments. */
+static uint64_t draw_metadata_bytes(const struct draw *d)
+{
+    uint64_t largest = 0;
+    for (unsigned i = 0; i < d->life->plan.n_nodes; i++) {
+        const struct inode *dir = drive_find(&d->life->nodes[i].machine.drive, "/data/raft");
+        uint64_t bytes = 0;
+        for (size_t k = 0; k < dir->names.n; k++) {
+            bytes += dir->names.items[k].inode->content.len;
+        }
+        largest = max_u64(largest, bytes);
+    }
+    return largest;
+}
+
 static void draw_empty_disks(struct draw *d)
 {
     for (unsigned i = 0; i < d->life->plan.n_nodes; i++) {
@@ -284,7 +299,7 @@ static void draw_revert(struct draw *d)
 }
 
 /* Returns the first offset that the undo's answer names. A leader that has yet to apply the former
- * retention refuses. */
+ * retention refuses, or leaves records hidden and says so. */
 static int64_t draw_follow_manual(struct draw *d)
 {
     int64_t start;
@@ -305,7 +320,7 @@ static int64_t draw_follow_manual(struct draw *d)
     mishap_draw(d);
     uint64_t begun_ns = world->now_ns;
     bool is_calm = d->n_faults == 0 && (d->fault_ns == 0 || begun_ns > d->fault_ns + 5 * NS_PER_S);
-    while ((start = draw_undo(d)) < 0) {
+    while ((start = draw_undo(d)) < 0 || d->has_left_hidden) {
         EXPECT_AS(world->now_ns < begun_ns + 30 * NS_PER_S, "that the undo is no longer refused");
         step_sleep(50);
     }
@@ -386,12 +401,12 @@ static void draw_linger(struct draw *d, struct life *target, int64_t hidden_end)
 
 static void draw_script(struct life *life)
 {
-    enum { GROWTH_BYTES = 200000 }; /* of a disk during a draw, with indexes and metadata */
+    enum { GROWTH_BYTES = 200000 }; /* of the topics on a disk during a draw, with indexes */
     struct draw *d = &draw_now;
     d->life = life;
     draw_prepare(d);
     struct life *target = d->has[DRAW_MIRRORED] ? draw_start_mirror(d) : NULL;
-    uint64_t lacking = draw_level_disks(d);
+    uint64_t metadata_bytes = draw_metadata_bytes(d), lacking = draw_level_disks(d);
     mishap_draw(d);
     uint64_t mistake_ns = world->now_ns;
     int64_t start = draw_mistake(d);
@@ -400,6 +415,7 @@ static void draw_script(struct life *life)
     if (chance(75)) {
         int64_t hidden_end = start;
         start = draw_follow_manual(d);
+        lacking += max_u64(draw_metadata_bytes(d), metadata_bytes) - metadata_bytes;
         draw_judge_missing(d, start, hidden_end, mistake_ns, lacking + GROWTH_BYTES);
         mishap_draw(d);
         EXPECT(writes_read(d, life, &d->client) == start);

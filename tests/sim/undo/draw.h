@@ -77,8 +77,9 @@ struct draw {
     char configs[300]; /* of the topic */
     int64_t grace_ms;  /* of the cluster */
     char grace_setting[60];
-    int64_t expiry_ms;   /* the retention.ms that takes effect with the mistake */
-    unsigned fault_rate; /* percent of the steps during which a fault begins */
+    int64_t expiry_ms;    /* the retention.ms that takes effect with the mistake */
+    unsigned fault_rate;  /* percent of the steps during which a fault begins */
+    bool has_left_hidden; /* the last undo has asked for a higher retention, and a repetition */
 
     struct node *absent; /* stays down until the end of the undo; may be NULL */
     unsigned n_faults;   /* that have not ended yet, besides the absent node */

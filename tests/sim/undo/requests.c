@@ -149,8 +149,9 @@ int64_t draw_undo(struct draw *d)
         if (in == NULL || in->n_spans != 1) {
             continue;
         }
+        d->has_left_hidden = in->spans->restorable < in->spans->start;
         if (in->spans->start == in->spans->end) {
-            return in->spans->restorable < in->spans->end ? -1 : in->spans->end;
+            return d->has_left_hidden ? -1 : in->spans->end;
         }
         struct alter_stray_request_span span = { .start = in->spans->start, .end = in->spans->end };
         const struct alter_stray_request show = { .path = text_of(""),

@@ -562,6 +562,11 @@ bool remote_find_expired(struct remote_partition *rp, int64_t now_ms, int64_t *s
     return is_done;
 }
 
+int64_t remote_next_start(const struct remote_partition *rp)
+{
+    return remote_range(rp) != NULL && rp->leader != NULL ? commit_start(rp->leader) : 0;
+}
+
 int64_t remote_segment_end(struct remote_partition *rp, int64_t offset)
 {
     if (remote_range(rp) == NULL || remote_keeps_all(rp) || offset < rp->range.start ||
