@@ -43,13 +43,13 @@ MUTANTS = {
         "src/storage/truncate/retention.c",
         ".from = start,",
         ".from = 0,",
-        "scripted", "retention_judges_the_visible_records",
+        "storage-retain_test", "young_hidden_records_delay_no_expiry",
     ),
     "hidden-lowered-retention-deletes (H5)": (
         "src/replica/kept_logs.c",
         "if (now_ms < ends_ms || spares_hidden || hidden_is_held(p)) {",
         "if (spares_hidden || hidden_is_held(p)) {",
-        "scripted", "retention_judges_the_visible_records",
+        "scripted", "a_lowered_retention_hides_records",
     ),
     "hidden-plan-ignores-a-pending-deletion (H7)": (
         "src/replica/hidden/hiding_plan.c",

@@ -257,6 +257,23 @@ static void retention_judges_the_visible_records(struct life *life)
     AWAIT(p->topic->config.log.retention_bytes < 0);
 }
 
+/* H5. A lowered retention hides records also if none were hidden before. */
+static void a_lowered_retention_hides_records(struct life *life)
+{
+    const struct partition *p = replica_on(life->nodes, "t0");
+    struct producer *producer = step_produce(life, -1);
+    AWAIT(log_size(p->log) >= 30000);
+    producer_finish(producer);
+    AWAIT(producer_is_done(producer));
+    history_delete(&life->history, 0, log_end(p->log));
+    operator_set(&life->client, 0, "t0", "retention.bytes", "15000");
+    AWAIT(log_visible_start(p->log) > 0);
+    step_sleep(1000);
+    EXPECT(log_start_offset(p->log) == 0);
+    operator_set(&life->client, 0, "t0", "retention.bytes", "-1");
+    AWAIT(p->topic->config.log.retention_bytes < 0);
+}
+
 /* Hides more than a megabyte, and lets another program fill a replica's disk. Appends then wait for
  * the space of the hidden records, and none is refused. */
 static void step_fill_after_trim(struct life *life, enum partition_role role)
@@ -317,6 +334,10 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .topic_configs = "internal.segment.bytes=4096 retention.bytes=45000",
       .adjust = hidden_check_often,
       .run = retention_judges_the_visible_records },
+    { .name = "a_lowered_retention_hides_records",
+      .topic_configs = "internal.segment.bytes=4096",
+      .adjust = hidden_check_often,
+      .run = a_lowered_retention_hides_records },
     { .name = "a_full_leader_frees_hidden_records",
       .topic_configs = "internal.segment.bytes=100000",
       .run = a_full_leader_frees_hidden_records },

@@ -2,6 +2,7 @@
 #include "store_fixture.h"
 
 #include <chronik/storage/age.h>
+#include <chronik/storage/log_hidden.h>
 #include <chronik/storage/stats.h>
 #include <inttypes.h>
 
@@ -75,6 +76,30 @@ static void a_log_that_is_too_large_loses_its_oldest_segments(void **state)
     assert_true(log_size(fx->log) >= 8000 && log_size(fx->log) < 8000 + config.segment_bytes);
     int64_t start = log_start_offset(fx->log);
     fixture_expect(fx, fx->log, start, (uint64_t)start, (size_t)(500 - start));
+    fixture_close(fx);
+}
+
+/* Rule H5. In Kafka, the young records would be deleted, and could not protect the later ones. */
+static void young_hidden_records_delay_no_expiry(void **state)
+{
+    struct fixture *fx = *state;
+    struct log_config config = SMALL;
+    int64_t first_ms = fx->now_ms;
+    config.retention_ms = 1000;
+    fixture_open(fx);
+    log_configure(fx->log, &config);
+    for (unsigned i = 0; i < 100; i++) {
+        fx->now_ms = i < 10 ? first_ms : first_ms - 10000;
+        assert_int_equal(fixture_append(fx, fx->log, i * 5, 5, 20), 0);
+    }
+    fixture_run_durable(fx, fx->log);
+    log_set_high_watermark(fx->log, 500);
+    retain(fx, first_ms + 100);
+    assert_int_equal(log_visible_start(fx->log), 0);
+    fx->retired.end = log_start_freeing(fx->log, config.segment_bytes); /* a segment's end */
+    log_hide(fx->log, fx->retired.end, INT32_MAX);
+    retain(fx, first_ms + 100);
+    assert_int_equal(log_visible_start(fx->log), 500);
     fixture_close(fx);
 }
 
@@ -281,6 +306,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(old_segments_go),
         BOTH_BACKENDS(a_log_that_is_too_large_loses_its_oldest_segments),
+        BOTH_BACKENDS(young_hidden_records_delay_no_expiry),
         BOTH_BACKENDS(a_follower_deletes_nothing_by_itself),
         BOTH_BACKENDS(what_time_it_was_is_known_at_the_next_start),
         BOTH_BACKENDS(data_ages_by_the_time_that_has_really_passed),
