@@ -43,6 +43,7 @@ chronik_layer(storage
     journal/journal_erase.c
     journal/journal_format.c
     journal/journal_make.c
+    journal/journal_seal.c
     journal/journal_summary.c
     journal/journal_read.c
     journal/journal_write.c

@@ -31,6 +31,9 @@ struct group {
 
     /* while in flight */
     struct journal *journal;
+    const struct journal_chunk *chunk;
+    uint64_t at; /* in that chunk */
+    struct job seal;
     struct disk_request write;
     struct iovec *iov;
     size_t cap_iov;
@@ -117,6 +120,9 @@ static inline bool journal_is_writing(const struct journal *j)
 /* Closes the open group and puts it into the queue. */
 void group_close(struct journal *j);
 void group_free(struct group *group);
+
+/* Fills in the header of a group in flight. Any thread may call it. */
+void group_seal(struct group *group);
 
 /* Keeps the group's arrays for the next group, or frees it. */
 void group_recycle(struct journal *j, struct group *group);

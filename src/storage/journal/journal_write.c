@@ -1,16 +1,19 @@
 /* Writing groups, and the journal's life cycle.
  *
  * The happy path, once a turn: while the depth allows, journal_submit() takes the oldest closed
- * group (the open one is closed for it), computes the CRC and starts one durable write at the end
- * of the current chunk. Writes may return in any order. When a group and all before it are written,
- * its marks are reported, and journal_submit() is deferred again for what was collected since.
+ * group (the open one is closed for it), seals it and starts one durable write at the end of the
+ * current chunk. A busy loop has a large group sealed on a network thread, and the group is in
+ * flight meanwhile. Writes may start and return in any order. When a group and all before it are
+ * written, its marks are reported, and journal_submit() is deferred again for what was collected
+ * since.
  *
  * What can go wrong: the group does not fit into the chunk (the next chunk is begun, once all
  * groups in flight are durable; its header is durable before its first group); no chunk is ready
  * (groups wait); a write fails (the journal stops, nothing after that is ever reported durable). */
 #include "internal.h"
 
-#include <chronik/base/crc32c.h>
+#include <chronik/io/offload.h>
+#include <errno.h>
 
 enum { PREPARE_FIRST_MS = 200 };
 
@@ -40,39 +43,6 @@ void journal_fail(struct journal *j, int error, const char *what)
 }
 
 /* ---- writing ----------------------------------------------------------------------------------*/
-
-static uint32_t hash_records(const struct group *group)
-{
-    uint64_t hash = 0, at = JOURNAL_GROUP_HEADER, end = JOURNAL_GROUP_HEADER + group->len;
-    for (size_t i = 0; i < group->n_pieces && at < end; i++) {
-        size_t skip = i == 0 ? JOURNAL_GROUP_HEADER : 0;
-        size_t len = min_u64(group->pieces[i].len - skip, end - at);
-        hash = journal_hash(hash, at, group->pieces[i].from + skip, len);
-        at += len;
-    }
-    return journal_hash_end(hash);
-}
-
-static void seal_group(struct group *group, const struct journal_salt *salt)
-{
-    struct journal_group_header header = {
-        .salt = *salt,
-        .lsn = group->lsn,
-        .len = (uint32_t)group->len,
-        .pending = group->pending,
-        .hash = hash_records(group),
-    };
-    uint64_t left = JOURNAL_GROUP_HEADER + group->len - JOURNAL_CRC_FROM;
-
-    journal_group_encode(&header, group->header);
-    for (size_t i = 0; i < group->n_pieces; i++) {
-        size_t skip = i == 0 ? JOURNAL_CRC_FROM : 0;
-        size_t len = min_u64(group->pieces[i].len - skip, left);
-        header.crc = crc32c(header.crc, group->pieces[i].from + skip, len);
-        left -= len;
-    }
-    journal_group_encode(&header, group->header);
-}
 
 static struct group *first_group(const struct list *groups)
 {
@@ -133,16 +103,41 @@ static void journal_wrote(struct disk_request *req, int64_t result)
     journal_notify_idle(j);
 }
 
+static void group_start_write(struct group *group)
+{
+    struct journal *j = group->journal;
+    check(group->chunk == current_chunk(j)); /* rule 22 */
+    group->began_ns = loop_clock_ns(j->loop);
+    disk_write(j->loop, &group->write, group->chunk->file, group->iov, (unsigned)group->n_pieces,
+               group->at, journal_wrote);
+}
+
+static void group_seal_run(struct job *job)
+{
+    group_seal(container_of(job, struct group, seal));
+}
+
+static void group_seal_done(struct job *job)
+{
+    struct group *group = container_of(job, struct group, seal);
+    if (group->journal->failed) {
+        journal_wrote(&group->write, -ECANCELED);
+    } else {
+        group_start_write(group);
+    }
+}
+
 static void journal_write_group(struct journal *j, struct group *group, uint64_t bytes)
 {
     struct journal_chunk *chunk = current_chunk(j);
 
+    group->chunk = chunk;
+    group->at = j->at;
     group->journal = j;
     group->written = false;
     group->pending = j->n_in_flight++;
     list_remove(&group->link);
     list_push_back(&j->in_flight, &group->link);
-    seal_group(group, &chunk->salt);
     group->iov = mem_grow(group->iov, &group->cap_iov, group->n_pieces, sizeof *group->iov);
     for (size_t i = 0; i < group->n_pieces; i++) {
         group->iov[i] = (struct iovec){ group->pieces[i].from, group->pieces[i].len };
@@ -152,9 +147,13 @@ static void journal_write_group(struct journal *j, struct group *group, uint64_t
     j->stats.groups++;
     j->stats.bytes += bytes;
     j->stats.records += group->n_records;
-    group->began_ns = loop_clock_ns(j->loop);
-    disk_write(j->loop, &group->write, chunk->file, group->iov, (unsigned)group->n_pieces, j->at,
-               journal_wrote);
+    if (offload_is_due(j->loop, NULL, group->len)) {
+        group->began_ns = loop_clock_ns(j->loop);
+        offload_start(j->loop, &group->seal, group_seal_run, group_seal_done);
+    } else {
+        group_seal(group);
+        group_start_write(group);
+    }
     j->at += bytes;
     if (j->at > chunk->bytes / 4 * 3) {
         journal_expedite(j);

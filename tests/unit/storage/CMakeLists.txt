@@ -15,7 +15,8 @@ foreach(test adopt append base clean depth truncate discard dump find journal mo
         txns write_back)
   chronik_test(storage/${test}_test USES storage_fixture)
 endforeach()
-target_link_options(storage-depth_test PRIVATE -Wl,--wrap=disk_write,--wrap=file_is_direct)
+target_link_options(storage-depth_test PRIVATE
+                    -Wl,--wrap=disk_write,--wrap=file_is_direct,--wrap=offload_start)
 target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
 target_link_options(storage-reclaim_test PRIVATE

@@ -5,6 +5,9 @@
 #include "storage/checkpoint/checkpoint.h"
 #include "storage/journal/internal.h"
 
+#include <chronik/io/offload.h>
+#include <chronik/io/pool.h>
+
 enum { HELD_MAX = 64, RECORDS = 2 };
 
 static struct held_write {
@@ -75,7 +78,6 @@ static void append_in_a_turn(struct fixture *fx, size_t len)
 static struct fixture *begin(void **state, unsigned n)
 {
     struct fixture *fx = *state;
-    fx->config.journal_bytes_max = MIB(1);
     fx->config.checkpoint_idle_ns = fx->config.checkpoint_max_ns = 3600 * NS_PER_S;
     fx->config.direct_bytes = MIB(1);
     fx->config.journal_depth = 4;
@@ -96,6 +98,7 @@ static int set_up(void **state)
     direct = true;
     fixture_set_up_threads(state);
     ((struct fixture *)*state)->config.concurrent_writes = true;
+    ((struct fixture *)*state)->config.journal_bytes_max = MIB(1);
     return 0;
 }
 
@@ -244,6 +247,83 @@ static void a_checkpoint_waits_for_every_group_before_it(void **state)
     fixture_crash(fx);
 }
 
+/* ---- sealing on a thread ----------------------------------------------------------------------*/
+
+static struct job *held_seal;
+
+__typeof__(offload_start) __real_offload_start, __wrap_offload_start;
+
+void __wrap_offload_start(struct loop *loop, struct job *job, void (*run)(struct job *job),
+                          void (*done)(struct job *job))
+{
+    if (holding) {
+        assert_null(held_seal);
+        held_seal = job;
+        job->run = run;
+        job->done = done;
+    } else {
+        __real_offload_start(loop, job, run, done);
+    }
+}
+
+static bool seal_has_ended(struct fixture *fx)
+{
+    return n_held > 1 || !journal_is_writing(fx->store->journal);
+}
+
+static void start_held_seal(struct fixture *fx)
+{
+    __real_offload_start(fx->loop, held_seal, held_seal->run, held_seal->done);
+}
+
+/* A large group waits for its thread, and a small group after it is being written. */
+static struct fixture *begin_with_a_seal(void **state)
+{
+    struct fixture *fx = *state;
+    held_seal = NULL;
+    fx->config.journal_bytes_max = MIB(16); /* for large groups */
+    loop_reserve_threads(fx->loop, NULL, 0, 1);
+    offload_configure(fx->loop, 1, true);
+    begin(state, 0);
+    append_in_a_turn(fx, OFFLOAD_BYTES_MIN / RECORDS);
+    assert_non_null(held_seal);
+    assert_int_equal(n_held, 0);
+    append_in_a_turn(fx, 30);
+    assert_int_equal(n_held, 1);
+    return fx;
+}
+
+static void a_group_that_is_sealed_on_a_thread_keeps_its_place(void **state)
+{
+    struct fixture *fx = begin_with_a_seal(state);
+    complete(0);
+    assert_int_equal(log_durable_end(fx->log), RECORDS);
+    start_held_seal(fx);
+    fixture_run(fx, seal_has_ended);
+    assert_int_equal(n_held, 2);
+    assert_true(held[1].at < held[0].at);
+    complete(1);
+    assert_int_equal(log_durable_end(fx->log), 3 * RECORDS);
+    restart(fx);
+    assert_false(store_recovery(fx->store)->damaged);
+    fixture_expect(fx, fx->log, 0, 0, 3 * RECORDS);
+    fixture_crash(fx);
+}
+
+static void a_failed_journal_does_not_write_a_sealed_group(void **state)
+{
+    struct fixture *fx = begin_with_a_seal(state);
+    fail_write(0);
+    assert_true(journal_is_writing(fx->store->journal));
+    start_held_seal(fx);
+    fixture_run(fx, seal_has_ended);
+    assert_int_equal(n_held, 1);
+    assert_int_equal(log_durable_end(fx->log), RECORDS);
+    restart(fx);
+    fixture_expect(fx, fx->log, 0, 0, RECORDS);
+    fixture_crash(fx);
+}
+
 /* ---- the tuner --------------------------------------------------------------------------------*/
 
 /* Returns the depth that is used most on a disk where appends wait `wait_us[depth]`. */
@@ -299,6 +379,8 @@ int main(void)
         WITH_STORE(a_gap_that_a_later_group_knew_to_be_durable_is_damage),
         WITH_STORE(a_chunk_is_begun_when_all_groups_are_durable),
         WITH_STORE(a_checkpoint_waits_for_every_group_before_it),
+        WITH_STORE(a_group_that_is_sealed_on_a_thread_keeps_its_place),
+        WITH_STORE(a_failed_journal_does_not_write_a_sealed_group),
         cmocka_unit_test(the_depth_follows_the_disk),
         cmocka_unit_test(two_lucky_trials_do_not_raise_the_depth),
     };
