@@ -19,6 +19,7 @@ chronik_layer(server
     peers/dialer.c
     peers/handshake.c
     peers/handshake_plain.c
+    peers/link_check.c
     peers/peer_link.c
     peers/peers.c
     socket_share.c

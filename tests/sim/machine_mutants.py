@@ -24,10 +24,22 @@ MUTANTS = {
         "storage-depth_test", "a_group_after_a_gap_never_comes_back",
     ),
     "a-pending-group-proves-a-gap (20)": (
-        "src/storage/journal/journal_write.c",
+        "src/storage/journal/journal_seal.c",
         "        .pending = group->pending,",
         "        .pending = 0,",
         "storage-depth_test", "a_gap_among_pending_groups_is_a_torn_tail",
+    ),
+    "a-group-is-written-before-its-seal (20)": (
+        "src/storage/journal/journal_write.c",
+        "    group_seal(container_of(job, struct group, seal));",
+        "    (void)job;",
+        "storage-depth_test", "a_group_that_is_sealed_on_a_thread_keeps_its_place",
+    ),
+    "a-frame-passes-without-its-check": (
+        "src/replica/follow/fetcher.c",
+        "is_intact = batches_continue(in.topics[t].partitions[i].records.view, 0, false);",
+        "is_intact = in.topics[t].partitions[i].records.view.len > 0;",
+        "replica-follow_test", "a_damaged_batch_fails_the_early_check_and_is_refused",
     ),
     "a-chunk-is-begun-beside-groups-in-flight (20)": (
         "src/storage/journal/journal_write.c",

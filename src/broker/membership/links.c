@@ -18,6 +18,8 @@
 #include <chronik/base/budget.h>
 #include <chronik/meta/features.h>
 #include <chronik/replica/feed.h>
+#include <chronik/replica/fetcher_check.h>
+#include <chronik/server/link_check.h>
 #include <chronik/wire/codec.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -300,6 +302,7 @@ static void stream_opened(struct broker *broker, struct peer_link *link)
 {
     int32_t peer = link_peer(link);
     if (link_dialled(link)) {
+        link_check_frames(link, fetcher_frame_is_intact);
         fetcher_opened(&broker->replicas, peer, kind_of(link_channel(link)));
     } else {
         bool catches_up = link_channel(link) == PEER_CATCH_UP;
@@ -391,6 +394,10 @@ static int link_received(void *arg, struct peer_link *link, struct bytes frame)
     case PEER_TXN:
         return txn_received(broker, link, frame);
     default:
+        if (link_frame_has_passed(link)) {
+            return fetcher_receive_intact(&broker->replicas, link_peer(link),
+                                          kind_of(link_channel(link)), frame);
+        }
         return link_dialled(link) ? fetcher_receive(&broker->replicas, link_peer(link),
                                                     kind_of(link_channel(link)), frame)
                                   : feed_receive(link_owner(link), frame);

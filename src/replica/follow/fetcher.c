@@ -9,6 +9,7 @@
 #include <chronik/base/budget.h>
 #include <chronik/meta/impairment.h>
 #include <chronik/meta/meta.h>
+#include <chronik/replica/fetcher_check.h>
 #include <chronik/replica/progress.h>
 #include <chronik/wire/codec.h>
 #include <errno.h>
@@ -555,38 +556,73 @@ void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records)
 
 /* ---- events of the transport ------------------------------------------------------------------*/
 
-int fetcher_receive(struct replicas *r, int32_t leader, enum fetcher_kind kind, struct bytes frame)
+/* The caller releases the arena, also after a failure. */
+static bool fetcher_decode(struct bytes frame, struct arena *arena, struct fetch_response *ret_in)
 {
-    struct fetcher *fetcher = fetcher_find(r, leader, kind);
+    arena_init(arena, frame.len * 16 + KIB(4));
+    return frame.len > 0 && frame.data[0] == FEED_RECORDS &&
+           wire_decode(wire_fetch.response, FEED_VERSION, true, bytes_part(frame, 1, frame.len - 1),
+                       arena, ret_in, NULL)
+                   .result == WIRE_OK;
+}
+
+bool fetcher_frame_is_intact(struct bytes frame)
+{
     struct fetch_response in;
     struct arena arena;
-
-    if (frame.len == 0 || frame.data[0] != FEED_RECORDS) {
-        return -EBADMSG;
-    }
-    arena_init(&arena, frame.len * 16 + KIB(4));
-    struct wire_error error = wire_decode(wire_fetch.response, FEED_VERSION, true,
-                                          bytes_part(frame, 1, frame.len - 1), &arena, &in, NULL);
-    if (error.result == WIRE_OK && fetcher != NULL) {
-        fetcher->has_older_leader = in.throttle_ms == 0;
-        if (in.throttle_ms > 0) {
-            fetcher_charge(fetcher, (uint64_t)in.throttle_ms);
-        }
-    }
-    for (int32_t t = 0; error.result == WIRE_OK && fetcher != NULL && t < in.n_topics; t++) {
-        for (int32_t i = 0; i < in.topics[t].n_partitions; i++) {
-            const struct fetch_response_partition *from = &in.topics[t].partitions[i];
-            struct partition *p =
-                replicas_partition(r, &in.topics[t].topic_id, from->partition_index);
-            /* `session_id` is the number of the newest fetch that the leader had received. */
-            if (p != NULL && p->following.fetcher == fetcher && p->following.streaming &&
-                fetcher_full_number(fetcher, in.session_id) >= p->following.requested_in) {
-                fetcher_take_or_hold(p, from);
-            }
+    bool is_intact = fetcher_decode(frame, &arena, &in);
+    for (int32_t t = 0; is_intact && t < in.n_topics; t++) {
+        for (int32_t i = 0; is_intact && i < in.topics[t].n_partitions; i++) {
+            is_intact = batches_continue(in.topics[t].partitions[i].records.view, 0, false);
         }
     }
     arena_release(&arena);
-    return error.result == WIRE_OK ? 0 : -EBADMSG;
+    return is_intact;
+}
+
+static void fetcher_take_frame(struct fetcher *fetcher, const struct fetch_response *in,
+                               enum records_check known)
+{
+    fetcher->has_older_leader = in->throttle_ms == 0;
+    if (in->throttle_ms > 0) {
+        fetcher_charge(fetcher, (uint64_t)in->throttle_ms);
+    }
+    for (int32_t t = 0; t < in->n_topics; t++) {
+        for (int32_t i = 0; i < in->topics[t].n_partitions; i++) {
+            const struct fetch_response_partition *from = &in->topics[t].partitions[i];
+            struct partition *p = replicas_partition(fetcher->replicas, &in->topics[t].topic_id,
+                                                     from->partition_index);
+            /* `session_id` is the number of the newest fetch that the leader had received. */
+            if (p != NULL && p->following.fetcher == fetcher && p->following.streaming &&
+                fetcher_full_number(fetcher, in->session_id) >= p->following.requested_in) {
+                fetcher_take_or_hold(p, from, known);
+            }
+        }
+    }
+}
+
+static int fetcher_receive_frame(struct fetcher *fetcher, struct bytes frame,
+                                 enum records_check known)
+{
+    struct fetch_response in;
+    struct arena arena;
+    bool is_valid = fetcher_decode(frame, &arena, &in);
+    if (is_valid && fetcher != NULL) {
+        fetcher_take_frame(fetcher, &in, known);
+    }
+    arena_release(&arena);
+    return is_valid ? 0 : -EBADMSG;
+}
+
+int fetcher_receive(struct replicas *r, int32_t leader, enum fetcher_kind kind, struct bytes frame)
+{
+    return fetcher_receive_frame(fetcher_find(r, leader, kind), frame, RECORDS_UNCHECKED);
+}
+
+int fetcher_receive_intact(struct replicas *r, int32_t leader, enum fetcher_kind kind,
+                           struct bytes frame)
+{
+    return fetcher_receive_frame(fetcher_find(r, leader, kind), frame, RECORDS_INTACT);
 }
 
 void fetcher_opened(struct replicas *r, int32_t leader, enum fetcher_kind kind)

@@ -48,11 +48,12 @@ void fetcher_drop_held(struct partition *p)
     }
 }
 
-void fetcher_take_or_hold(struct partition *p, const struct fetch_response_partition *from)
+void fetcher_take_or_hold(struct partition *p, const struct fetch_response_partition *from,
+                          enum records_check known)
 {
     const struct replicas *r = p->replicas;
     bool is_first = list_empty(&p->following.held);
-    if (is_first && fetcher_take_response(p, from, false)) {
+    if (is_first && fetcher_take_response(p, from, known)) {
         return;
     }
     if (r->held_bytes >= budget_bytes(r->memory_bytes, BUDGET_FETCHERS)) {
@@ -82,7 +83,8 @@ void fetcher_take_held(struct partition *p)
     struct following *f = &p->following;
     f->no_room = false;
     for (struct held_response *held; f->streaming && (held = held_pop(p)) != NULL;) {
-        if (!fetcher_take_response(p, &held->response, held->refused_at == log_end(p->log))) {
+        bool fits = held->refused_at == log_end(p->log);
+        if (!fetcher_take_response(p, &held->response, fits ? RECORDS_FIT : RECORDS_UNCHECKED)) {
             held->refused_at = log_end(p->log);
             held_push(p, held, true);
             fetcher_await_room(p);

@@ -66,15 +66,22 @@ void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records);
 
 /* ---- responses (fetcher_receive.c) ------------------------------------------------------------*/
 
-/* Returns false if the store has no room for the records at present, and nothing has been done.
- * `is_retry`: the same response has been refused before, so its records are known to be valid. */
+/* What is known about the records of a response. */
+enum records_check {
+    RECORDS_UNCHECKED,
+    RECORDS_INTACT, /* they are whole batches with valid CRCs and rising offsets */
+    RECORDS_FIT,    /* they also continue the log: the same response has found no room before */
+};
+
+/* Returns false if the store has no room for the records at present, and nothing has been done. */
 bool fetcher_take_response(struct partition *p, const struct fetch_response_partition *from,
-                           bool is_retry);
+                           enum records_check known);
 
 /* ---- waiting for room (fetcher_hold.c) --------------------------------------------------------*/
 
 /* Takes the response, or holds a copy until it and all earlier responses can be taken. */
-void fetcher_take_or_hold(struct partition *p, const struct fetch_response_partition *from);
+void fetcher_take_or_hold(struct partition *p, const struct fetch_response_partition *from,
+                          enum records_check known);
 
 /* Takes the held responses for which there is room. */
 void fetcher_take_held(struct partition *p);

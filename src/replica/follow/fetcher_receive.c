@@ -20,9 +20,16 @@
 /* ---- records ----------------------------------------------------------------------------------*/
 
 /* Returns true if the batches are valid, and continue the log. */
-static bool batches_continue_log(const struct partition *p, struct bytes records)
+static bool batches_continue_log(const struct partition *p, struct bytes records,
+                                 enum records_check known)
 {
-    return batches_continue(records, log_end(p->log), log_local_start(p->log) == log_end(p->log));
+    bool begins = log_local_start(p->log) == log_end(p->log);
+    struct batch first;
+    if (known == RECORDS_UNCHECKED) {
+        return batches_continue(records, log_end(p->log), begins);
+    }
+    check(batch_parse(records, &first) == KAFKA_NONE);
+    return (begins ? batch_last_offset(&first) : first.base_offset) >= log_end(p->log);
 }
 
 /* The leader's log starts above the end of this log. */
@@ -112,10 +119,11 @@ static void fetcher_append_failed(struct partition *p, int error)
 }
 
 /* Returns false if the records do not continue the log; they are requested again. */
-static bool fetcher_check_records(struct partition *p, const struct fetch_response_partition *from)
+static bool fetcher_check_records(struct partition *p, const struct fetch_response_partition *from,
+                                  enum records_check known)
 {
     struct bytes records = from->records.view;
-    bool fit = batches_continue_log(p, records);
+    bool fit = batches_continue_log(p, records, known);
     if (!fit && from->log_start_offset == log_end(p->log)) {
         /* The leader has deleted the history that this log belongs to. */
         fetcher_truncate(p, log_local_start(p->log));
@@ -188,7 +196,7 @@ static void backup_read_done(struct backup_read *read, int error)
     struct buf batches = read->batches;
     int64_t from = log_end(p->log);
     read->batches = (struct buf){ 0 };
-    if (error != 0 || !batches_continue_log(p, buf_bytes(&batches))) {
+    if (error != 0 || !batches_continue_log(p, buf_bytes(&batches), RECORDS_UNCHECKED)) {
         fetcher_request_later(p, BROKEN_MS);
         buf_release(&batches);
         return;
@@ -234,7 +242,7 @@ static bool read_backup(struct partition *p, const struct fetch_response_partiti
 /* ---- the response -----------------------------------------------------------------------------*/
 
 bool fetcher_take_response(struct partition *p, const struct fetch_response_partition *from,
-                           bool is_retry)
+                           enum records_check known)
 {
     bool same_epoch = from->current_leader.leader_epoch == p->leader_epoch;
     if (same_epoch && from->log_start_offset >= 0 &&
@@ -282,7 +290,7 @@ bool fetcher_take_response(struct partition *p, const struct fetch_response_part
         return true;
     } else if (from->records.view.len == 0) {
         apply_leader_state(p, from);
-    } else if (is_retry || fetcher_check_records(p, from)) {
+    } else if (known == RECORDS_FIT || fetcher_check_records(p, from, known)) {
         return fetcher_take_records(p, from);
     }
     return true;

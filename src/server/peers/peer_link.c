@@ -206,13 +206,20 @@ static int peer_link_take_frame(struct peer_link *link, struct bytes frame)
         link->peers->meta_traffic.frames_in++;
         link->peers->meta_traffic.bytes_in += frame.len + 4;
     }
-    return frame.len == 0 ? 0 /* a keepalive */
-                          : link->peers->handler->received(link->peers->arg, link, frame);
+    if (frame.len == 0) { /* a keepalive */
+        return 0;
+    }
+    if (!list_empty(&link->checks.waiting)) {
+        link_check_queue(link, frame);
+        return 0;
+    }
+    return link->peers->handler->received(link->peers->arg, link, frame);
 }
 
 bool link_is_receiving(const struct peer_link *link, uint64_t since_ns)
 {
-    return link->frame != NULL && link->received_ns >= since_ns;
+    return (link->frame != NULL || !list_empty(&link->checks.waiting)) &&
+           link->received_ns >= since_ns;
 }
 
 static void drop_frame(struct peer_link *link)
@@ -288,32 +295,59 @@ static int peer_link_take(struct peer_link *link, struct bytes in)
     return 0;
 }
 
-static void peer_link_received(struct stream *stream, struct bytes data)
+void link_reject_input(struct peer_link *link, int error)
 {
-    struct peer_link *link = stream_owner(stream);
+    if (link->closing) {
+        return;
+    }
+    if (error == -EBADMSG) {
+        peers_log_refusal(link->peers, link, true,
+                          "it does not speak this protocol; check that only nodes of the "
+                          "cluster connect to this port");
+    }
+    link_close(link);
+}
+
+static void link_note_input(struct peer_link *link, size_t len)
+{
     link->received_ns = loop_now_ns(link->peers->loop);
     if (link_is_accepted_meta(link)) {
         link_echo_keepalive(link);
     }
     if (link->state == LINK_OPEN) {
-        socket_claim_count_input(&link->socket, data.len);
+        socket_claim_count_input(&link->socket, len);
     }
+}
+
+static void peer_link_received(struct stream *stream, struct bytes data)
+{
+    struct peer_link *link = stream_owner(stream);
+    link_note_input(link, data.len);
     int result = peer_link_take(link, data);
-    if (result < 0 && !link->closing) {
-        const struct foreign_protocol *other =
-            link->state != LINK_OPEN ? foreign_protocol_find(data.data, data.len) : NULL;
-        if (other != NULL) {
-            char *why = mem_sprintf("it does not speak this protocol, but %s; %s", other->name,
-                                    other->remedy);
-            peers_log_refusal(link->peers, link, true, why);
-            free(why);
-        } else if (result == -EBADMSG) {
-            peers_log_refusal(link->peers, link, true,
-                              "it does not speak this protocol; check that only nodes of the "
-                              "cluster connect to this port");
-        }
-        link_close(link);
+    if (result >= 0 || link->closing) {
+        return;
     }
+    const struct foreign_protocol *other =
+        link->state != LINK_OPEN ? foreign_protocol_find(data.data, data.len) : NULL;
+    if (other == NULL) {
+        link_reject_input(link, result);
+        return;
+    }
+    char *why =
+        mem_sprintf("it does not speak this protocol, but %s; %s", other->name, other->remedy);
+    peers_log_refusal(link->peers, link, true, why);
+    free(why);
+    link_close(link);
+}
+
+static bool peer_link_received_frame(struct stream *stream, struct blob *frame)
+{
+    struct peer_link *link = stream_owner(stream);
+    if (link->closing || link->prefix_have > 0 || !link_check_take(link, frame)) {
+        return false;
+    }
+    link_note_input(link, sizeof link->prefix + frame->len);
+    return true;
 }
 
 /* The rest of a large frame is read directly into its buffer. */
@@ -368,6 +402,7 @@ static void peer_link_closed(struct stream *stream, int error)
     struct peer_link *link = stream_owner(stream);
     timer_cancel(&link->timer);
     drop_frame(link);
+    link_check_release(link);
     buf_release(&link->transcript);
     if (link->state == LINK_OPEN) {
         socket_claim_release(&link->socket);
@@ -397,6 +432,7 @@ static const struct stream_handler LINK_HANDLER = {
     .room = peer_link_read_buffer,
     .data = peer_link_received,
     .frame_left = peer_link_frame_left,
+    .frame = peer_link_received_frame,
     .drained = peer_link_drained,
     .closed = peer_link_closed,
 };
@@ -408,6 +444,7 @@ static struct peer_link *link_new(struct peers *peers, bool dialled)
     link->dialled = dialled;
     link->peer = link->contact.node_id = link->contact.identity.node_id = -1;
     link->contact.is_dialled = dialled;
+    list_init(&link->checks.waiting);
     timer_init(&link->timer, peers->loop, handshake_timed_out);
     timer_set_in(&link->timer, (dialled ? PEER_RESOLVE_S : PEER_HANDSHAKE_S) * NS_PER_S);
     state_start(LINK_STATES, &link->state, dialled ? LINK_DIALLING : LINK_HELLO);

@@ -47,6 +47,14 @@ enum {
     PEER_SILENCE_MS = 3000,     /* a link that is silent for this long is closed */
 };
 
+/* See link_check.c. */
+struct link_checks {
+    bool (*passes)(struct bytes frame); /* NULL: frames are not checked */
+    struct list waiting;                /* frames, oldest first */
+    size_t waiting_bytes;
+    bool has_passed; /* the frame that is being delivered */
+};
+
 struct peer_link {
     struct list link; /* in peers->links */
     struct peers *peers;
@@ -77,6 +85,7 @@ struct peer_link {
     uint32_t have;      /* bytes received of that frame */
     uint8_t prefix[4];
     uint8_t prefix_have;
+    struct link_checks checks;
 
     struct timer timer;          /* the current state's timeout; once open, the keepalive */
     struct peer_contact contact; /* the texts are copies */
@@ -106,6 +115,18 @@ int link_refuse(struct peer_link *link, enum peer_refusal why);
 
 /* Records why the link does not open, unless an earlier reason is known. */
 void link_note_failure(struct peer_link *link, const char *why);
+
+/* Closes the link after input that has caused the error. */
+void link_reject_input(struct peer_link *link, int error);
+
+/* ---- frames that wait for a check (link_check.c) ----------------------------------------------*/
+
+/* Returns true, and takes a reference, if the frame is to be checked or has to wait for others. */
+bool link_check_take(struct peer_link *link, struct blob *blob);
+
+/* Queues a copy of the frame behind the waiting frames. */
+void link_check_queue(struct peer_link *link, struct bytes frame);
+void link_check_release(struct peer_link *link);
 
 /* ---- the handshake (handshake.c; with older releases handshake_plain.c) -----------------------*/
 

@@ -5,6 +5,9 @@
 #include "replica/follow/fetcher_internal.h"
 #include "storage/internal.h"
 
+#include <chronik/replica/fetcher_check.h>
+#include <chronik/wire/codec.h>
+
 static struct replica_fixture fx;
 
 static void begin(bool in_sync)
@@ -68,6 +71,78 @@ static void a_stream_outlasts_the_32_bit_numbers_of_fetches(void **state)
     }
     assert_same_logs(&fx, 1, 2);
     end();
+}
+
+/* Gives node 2 a frame with the leader's records from `offset` on, by way of a thread's check. */
+static bool deliver_checked(int64_t offset, bool is_damaged)
+{
+    const struct partition *p = partition_at(&fx, 2);
+    struct buf records = content_of(&fx, 1, offset), frame = { 0 };
+    struct fetch_response_partition partition = fetch_response_partition_default;
+    struct fetch_response_topic topic = fetch_response_topic_default;
+    struct fetch_response response = fetch_response_default;
+    struct chain chain = { 0 };
+    records.data[records.len - 2] ^= is_damaged;
+    partition.current_leader.leader_epoch = p->leader_epoch;
+    partition.records.view = buf_bytes(&records);
+    topic.topic_id = p->topic->id;
+    topic.partitions = &partition;
+    topic.n_partitions = response.n_topics = 1;
+    response.topics = &topic;
+    response.session_id = (int32_t)p->following.requested_in;
+    *chain_reserve(&chain, 1) = FEED_RECORDS;
+    wire_encode(wire_fetch.response, FEED_VERSION, true, &response, &chain);
+    chain_copy(&chain, buf_reserve(&frame, chain.len));
+    frame.len = chain.len;
+
+    bool is_intact = fetcher_frame_is_intact(buf_bytes(&frame));
+    assert_int_equal((is_intact ? fetcher_receive_intact : fetcher_receive)(
+                         &fx.nodes[2].replicas, 1, FETCHER_HOT, buf_bytes(&frame)),
+                     0);
+    chain_release(&chain);
+    buf_release(&frame);
+    buf_release(&records);
+    return is_intact;
+}
+
+/* All nodes have one record, and the leader's next two batches are held on their way to node 2. */
+static void begin_with_held_batches(void)
+{
+    begin(true);
+    connect_nodes(&fx);
+    put_records(&fx, 1, 1);
+    run_until(&fx, all_committed);
+    line_of(&fx, 2, 1, FETCHER_HOT)->hold = true;
+    put_records(&fx, 1, 1);
+    put_records(&fx, 1, 1);
+}
+
+static void expect_a_refusal(int64_t log_end)
+{
+    assert_int_equal(end_at(&fx, 2), log_end);
+    assert_non_null(strstr(fx.said, "the leader sent damaged records"));
+    line_of(&fx, 2, 1, FETCHER_HOT)->hold = false;
+    run_until(&fx, all_committed);
+    assert_same_logs(&fx, 1, 2);
+    end();
+}
+
+static void a_damaged_batch_fails_the_early_check_and_is_refused(void **state)
+{
+    (void)state;
+    begin_with_held_batches();
+    assert_false(deliver_checked(1, true));
+    expect_a_refusal(1);
+}
+
+static void intact_batches_still_have_to_continue_the_log(void **state)
+{
+    (void)state;
+    begin_with_held_batches();
+    assert_true(deliver_checked(1, false));
+    assert_int_equal(end_at(&fx, 2), 3);
+    assert_true(deliver_checked(2, false));
+    expect_a_refusal(3);
 }
 
 static void a_broken_link_loses_nothing(void **state)
@@ -460,6 +535,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(followers_get_everything_and_hear_what_is_committed),
         cmocka_unit_test(a_stream_outlasts_the_32_bit_numbers_of_fetches),
+        cmocka_unit_test(a_damaged_batch_fails_the_early_check_and_is_refused),
+        cmocka_unit_test(intact_batches_still_have_to_continue_the_log),
         cmocka_unit_test(a_broken_link_loses_nothing),
         cmocka_unit_test(a_follower_that_lags_takes_the_stream_for_that_and_comes_back),
         cmocka_unit_test(a_piece_of_a_copy_that_has_no_room_is_not_sent_again),

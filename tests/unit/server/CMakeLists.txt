@@ -1,3 +1,5 @@
 chronik_test(server/handshake_test USES chronik_server test_leap)
+chronik_test(server/link_check_test USES chronik_server test_leap)
+target_link_options(server-link_check_test PRIVATE -Wl,--wrap=offload_is_due,--wrap=offload_start)
 chronik_test(server/peers_test USES chronik_server test_leap)
 chronik_test(server/framing_test USES chronik_server)
