@@ -73,7 +73,7 @@ struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_
     feeds_divide_memory(replicas, replicas->n_feeds + 1);
     feed->replicas = replicas;
     feed->follower = follower;
-    feed->catches_up = catches_up;
+    feed->catches_up = feed->window.has_small_chunks = catches_up;
     feed->throttles = throttles_of_follower(replicas, follower);
     feed->broker_epoch = -1;
     feed->frame_bytes = FEED_FRAME_BYTES;

@@ -85,7 +85,7 @@ struct feed {
     struct list closed; /* in replicas->closed_feeds */
     struct map entries;
     struct list dirty, moved;
-    struct list held; /* entries that wait for a read, the pace, or other entries' progress */
+    struct list held; /* entries that wait for other entries' reads, or for the pace */
     unsigned n_reads;
     uint64_t in_flight; /* bytes, of all partitions */
     uint64_t quiet_ns;  /* the follower's last frame, or the first send after an idle time */

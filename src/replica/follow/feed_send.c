@@ -5,11 +5,6 @@
 #include <chronik/wire/codec.h>
 #include <errno.h>
 
-enum {
-    READS = 4,                      /* from disk at a time, of all partitions */
-    CATCH_UP_IN_FLIGHT = 512 << 10, /* the smallest window of a feed that catches up */
-};
-
 /* ---- frames -----------------------------------------------------------------------------------*/
 
 struct fetch_response_partition *feed_put(struct feed_writer *w, struct feed_entry *entry,
@@ -167,8 +162,8 @@ static void send_read(struct feed_writer *w, const struct partition *p, struct f
     list_push_back(&feed->dirty, &entry->dirty);
 }
 
-/* Holds the entry and returns true if it has to wait for the pace, for chunks in flight, or for
- * other disk reads. */
+/* Holds the entry and returns true if it has to wait for the pace, or for other disk reads. Their
+ * results have to fit into the link's queue. */
 static bool is_held(struct feed_entry *entry, const struct partition *p)
 {
     struct feed *feed = entry->feed;
@@ -177,10 +172,8 @@ static bool is_held(struct feed_entry *entry, const struct partition *p)
         timer_set_at(&feed->pace_timer, feed->paced_until_ns);
         return true;
     }
-    uint64_t window = feed_window_bytes(&feed->window, loop_now_ns(feed->replicas->loop));
-    bool enough = feed->catches_up && feed->in_flight >= max_u64(window, CATCH_UP_IN_FLIGHT);
-    uint64_t reads_max = min_u64(READS, feed->replicas->feed_bytes / MIB(1));
-    if (enough || (feed->n_reads >= reads_max && entry->offset < log_memory_start(p->log))) {
+    uint64_t reads_max = feed->replicas->feed_bytes / MIB(1);
+    if (feed->n_reads >= reads_max && entry->offset < log_memory_start(p->log)) {
         feed_hold(entry);
         return true;
     }

@@ -4,8 +4,8 @@
 #include <chronik/io/timer.h>
 
 enum {
-    NEAR_MS = 5,  /* a shorter round trip is mostly the disk's, which a window would only burden */
-    FAR_MS = 500, /* a longer one is a throttle or a stall, not distance */
+    NEAR_MS = 5,       /* at a shorter round trip, the chunks of a live feed are large enough */
+    FAR_MS = 500,      /* a longer one is a throttle or a stall, not distance */
     WINDOW_ROUNDS = 8, /* round trips for which an estimate holds */
 };
 
@@ -17,7 +17,8 @@ void feed_window_sample(struct feed_window *window, uint64_t in_flight, uint64_t
         window->round_trip_ns = took_ns;
     }
     uint64_t trip_ns = window->round_trip_ns;
-    if (trip_ns < NEAR_MS * NS_PER_MS || trip_ns > FAR_MS * NS_PER_MS) {
+    bool is_near = trip_ns < NEAR_MS * NS_PER_MS && !window->has_small_chunks;
+    if (is_near || trip_ns > FAR_MS * NS_PER_MS) {
         window->bytes = 0;
         return;
     }

@@ -7,12 +7,14 @@
 #ifndef CHRONIK_SRC_REPLICA_FOLLOW_FEED_WINDOW_H
 #define CHRONIK_SRC_REPLICA_FOLLOW_FEED_WINDOW_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum { FEED_WINDOW_MAX = 32 << 20 }; /* bytes */
 
 /* Zeroed: nothing is measured yet. */
 struct feed_window {
+    bool has_small_chunks; /* the feed needs a window even for the round trip of a near disk */
     uint64_t round_trip_ns;
     uint64_t bytes;    /* the highest recent estimate */
     uint64_t until_ns; /* when that expires */

@@ -38,11 +38,20 @@ static void near_and_heavily_throttled_followers_get_none(void **state)
     assert_int_equal(run_rounds(&throttled, &now_ns, 20, 2, MB), 0);
 }
 
+static void a_near_follower_that_catches_up_gets_one(void **state)
+{
+    (void)state;
+    struct feed_window window = { .has_small_chunks = true };
+    uint64_t now_ns = 0;
+    assert_int_equal(run_rounds(&window, &now_ns, 20, 2, 1000 * MB), 4 * MB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_window_follows_rate_times_round_trip),
         cmocka_unit_test(near_and_heavily_throttled_followers_get_none),
+        cmocka_unit_test(a_near_follower_that_catches_up_gets_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
