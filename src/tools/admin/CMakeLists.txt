@@ -15,6 +15,7 @@ chronik_layer(admin
     mirrors.c
     moves.c
     names.c
+    nodes.c
     offsets.c
     policies.c
     polling.c

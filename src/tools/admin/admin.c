@@ -1,5 +1,6 @@
 /* The connection: calls, their errors, and the guard against changes. */
 #include "admin.h"
+#include "nodes.h"
 #include "rights.h"
 
 #include <chronik/wire/codec.h>
@@ -241,9 +242,10 @@ void *admin_response(struct admin *admin, const struct client_call *call)
     return call->response;
 }
 
-void *admin_finish(struct admin *admin, const struct client_call *call)
+void *admin_finish(struct admin *admin, struct client_call *call)
 {
     admin_wait(admin);
+    nodes_await(admin, call);
     return admin_response(admin, call);
 }
 

@@ -32,6 +32,7 @@ struct admin {
     struct arena responses;    /* the same, and bounded */
     int32_t change_timeout_ms; /* how long a broker may wait for a change to reach other nodes */
     int64_t patience_ms;       /* an explicit --timeout, for polling.h; 0: none */
+    int64_t node_wait_ms;      /* for an unreachable node (nodes.h); 0 after a wait in vain */
     bool is_quiet;             /* errors are counted, but the owner does not get them */
     bool is_read_only;         /* requests that change something are not sent */
     bool is_dry_run;           /* the caller has such requests only validated, so they are sent */
@@ -92,10 +93,10 @@ void admin_wait(struct admin *admin);
 /* Returns the response, or NULL after reporting a failure. */
 void *admin_response(struct admin *admin, const struct client_call *call);
 
-/* admin_wait(), then admin_response(). */
-void *admin_finish(struct admin *admin, const struct client_call *call);
+/* admin_wait(), nodes_await(), then admin_response(). */
+void *admin_finish(struct admin *admin, struct client_call *call);
 
-/* Like admin_finish(), but reports nothing. */
+/* Like admin_finish(), but reports nothing, and does not wait for an unreachable node. */
 void *admin_try(struct admin *admin, const struct client_call *call);
 
 /* admin_begin(), then admin_finish(). */

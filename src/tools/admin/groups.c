@@ -1,6 +1,7 @@
 /* Reads groups. Each coordinator describes its classic groups in one request; consumer, streams and
  * share groups (KIP-848, KIP-1071, KIP-932) have requests of their own. */
 #include "groups.h"
+#include "nodes.h"
 #include "requests.h"
 
 #include <chronik/wire/codec.h>
@@ -12,11 +13,31 @@ static int groups_compare(const void *a, const void *b)
     return text_compare(((const struct group *)a)->id, ((const struct group *)b)->id);
 }
 
+/* Returns the call to each broker of `*metadata`. If a broker has left, its groups have moved, so
+ * the others are asked again, and replace `*metadata`. */
+static struct client_call **groups_request_lists(struct admin *admin,
+                                                 const struct metadata_response **metadata)
+{
+    struct client_call **calls = admin_list_groups(admin, *metadata);
+    bool has_left = false;
+    for (int32_t i = 0; i < (*metadata)->n_brokers; i++) {
+        has_left |= !nodes_await(admin, calls[i]);
+    }
+    const struct metadata_response *running = has_left ? nodes_read_running(admin) : NULL;
+    struct topics now;
+    if (running == NULL || !topics_read_all(admin, &now)) {
+        return calls;
+    }
+    groups_check_coordinators(admin, now.metadata); /* the caller's leaders may be outdated */
+    *metadata = running;
+    return admin_list_groups(admin, running);
+}
+
 bool groups_list(struct admin *admin, const struct metadata_response *metadata,
                  struct groups *ret_groups)
 {
     uint64_t n_errors = admin->n_errors;
-    struct client_call **calls = admin_list_groups(admin, metadata);
+    struct client_call **calls = groups_request_lists(admin, &metadata);
     size_t n = 0;
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         const struct list_groups_response *response = admin_response(admin, calls[i]);
@@ -152,6 +173,7 @@ void *group_request(struct admin *admin, const struct group *group, const struct
     return admin_finish(admin, group_begin(admin, group, api, 0, request));
 }
 
+/* Returns NULL if the node coordinates none of the groups. */
 static struct client_call *groups_request_members(struct admin *admin, const struct groups *groups,
                                                   int32_t node)
 {
@@ -161,7 +183,8 @@ static struct client_call *groups_request_members(struct admin *admin, const str
             request.groups[request.n_groups++] = groups->items[i].id;
         }
     }
-    return admin_begin(admin, &wire_describe_groups, 0, node, &request);
+    return request.n_groups > 0 ? admin_begin(admin, &wire_describe_groups, 0, node, &request)
+                                : NULL;
 }
 
 /* All offsets of one group; several in one request are newer than many brokers. */
@@ -299,7 +322,7 @@ static struct group_assignment groups_decode_assignment(struct admin *admin, str
 static void groups_read_classic(struct admin *admin, const struct groups *groups,
                                 const struct describe_groups_response *response)
 {
-    for (int32_t i = 0; response != NULL && i < response->n_groups; i++) {
+    for (int32_t i = 0; i < response->n_groups; i++) {
         const struct describe_groups_response_group *from = &response->groups[i];
         struct group *group = groups_get(groups, from->group_id);
         if (group == NULL || from->error != KAFKA_NONE || text_is(from->group_state, "Dead")) {
@@ -519,17 +542,18 @@ static int groups_compare_commits(const void *a, const void *b)
                : (first->partition > second->partition) - (first->partition < second->partition);
 }
 
+/* Sets the call to each broker in `members`, or NULL, and leaves their failures to the caller. */
 static void groups_read_members(struct admin *admin, const struct metadata_response *metadata,
-                                struct groups *groups)
+                                struct groups *groups, struct client_call **members)
 {
-    struct client_call **members =
-        arena_zalloc_array(&admin->arena, (size_t)metadata->n_brokers, sizeof *members);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         members[i] = groups_request_members(admin, groups, metadata->brokers[i].node_id);
     }
     admin_wait(admin);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        groups_read_classic(admin, groups, admin_response(admin, members[i]));
+        if (members[i] != NULL && members[i]->error == 0) {
+            groups_read_classic(admin, groups, members[i]->response);
+        }
     }
     groups_describe_others(admin, groups, &wire_consumer_group_describe);
     groups_describe_others(admin, groups, &wire_streams_group_describe);
@@ -537,19 +561,25 @@ static void groups_read_members(struct admin *admin, const struct metadata_respo
 }
 
 /* Reads the members, and requests the offsets. Only the latter requests follow a coordinator, so
- * the function returns false if a group's members were asked of a node that lacked the role. */
+ * the function returns false if a group's members were asked of a node that lacked the role, or
+ * that has responded only later. */
 static bool groups_ask(struct admin *admin, const struct topics *topics, struct groups *groups,
-                       struct client_call **offsets)
+                       struct client_call **members, struct client_call **offsets)
 {
     bool is_settled = true;
-    groups_read_members(admin, topics->metadata, groups);
+    groups_read_members(admin, topics->metadata, groups, members);
     for (size_t i = 0; i < groups->n; i++) {
         offsets[i] = groups_request_offsets(admin, &groups->items[i]);
     }
     admin_wait(admin);
     for (size_t i = 0; i < groups->n; i++) {
-        const struct client_call *call = offsets[i];
+        struct client_call *call = offsets[i];
+        nodes_await(admin, call);
         if (call->error == 0 && call->refusal == KAFKA_NONE) {
+            for (int32_t k = 0; k < topics->metadata->n_brokers; k++) {
+                is_settled &=
+                    members[k] == NULL || members[k]->node != call->node || members[k]->error == 0;
+            }
             is_settled &= !call->is_redirected && call->node == groups->items[i].node;
             groups->items[i].node = call->node;
         }
@@ -561,8 +591,15 @@ bool groups_read(struct admin *admin, const struct topics *topics, struct groups
 {
     uint64_t n_errors = admin->n_errors;
     struct client_call **offsets = arena_zalloc_array(&admin->arena, groups->n, sizeof *offsets);
-    if (!groups_ask(admin, topics, groups, offsets)) {
-        groups_ask(admin, topics, groups, offsets);
+    struct client_call **members =
+        arena_zalloc_array(&admin->arena, (size_t)topics->metadata->n_brokers, sizeof *members);
+    if (!groups_ask(admin, topics, groups, members, offsets)) {
+        groups_ask(admin, topics, groups, members, offsets);
+    }
+    for (int32_t i = 0; i < topics->metadata->n_brokers; i++) {
+        if (members[i] != NULL) {
+            admin_response(admin, members[i]);
+        }
     }
     for (size_t i = 0; i < groups->n; i++) {
         struct group *group = &groups->items[i];

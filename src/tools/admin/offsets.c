@@ -97,12 +97,11 @@ static int16_t offsets_try(struct admin *admin, const struct offsets_search *s)
     return error;
 }
 
-/* The leaders may be others by now. */
-static void offsets_refresh_metadata(struct admin *admin, const struct topics *topics)
+bool offsets_refresh_leaders(struct admin *admin, const struct topics *topics)
 {
     struct topics now;
     if (!topics_read_all(admin, &now)) {
-        return;
+        return false;
     }
     for (size_t i = 0; i < topics->n; i++) {
         const struct topic *topic = topics_find(&now, text_of(topics->items[i].name));
@@ -114,6 +113,7 @@ static void offsets_refresh_metadata(struct admin *admin, const struct topics *t
             }
         }
     }
+    return true;
 }
 
 /* Reports each partition once, however often it is looked up. */
@@ -155,7 +155,7 @@ int64_t **offsets_at(struct admin *admin, const struct topics *topics, int64_t t
     }
     struct polling polling = polling_begin(admin, OFFSETS_POLLING);
     while (offsets_try(admin, &s) != KAFKA_NONE && polling_pause(&polling)) {
-        offsets_refresh_metadata(admin, topics);
+        offsets_refresh_leaders(admin, topics);
     }
     offsets_report_missing(admin, &s);
     return s.found;

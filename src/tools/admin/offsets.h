@@ -22,6 +22,9 @@ int64_t **offsets_at(struct admin *admin, const struct topics *topics, int64_t t
 
 enum { OFFSETS_UNKNOWN = -2 };
 
+/* Updates the leaders in the topics' metadata. Returns false after reporting a failure. */
+bool offsets_refresh_leaders(struct admin *admin, const struct topics *topics);
+
 /* Begins ListOffsets for the partitions that the node leads; returns NULL if there are none. With
  * `errors`, by topic and partition, only those that have one are requested. */
 struct client_call *offsets_request(struct admin *admin, const struct topics *topics, int32_t node,

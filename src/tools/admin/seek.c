@@ -1,5 +1,7 @@
 /* Resolves positions to offsets, with one request to each leader for each kind of position. */
 #include "seek.h"
+#include "nodes.h"
+#include "offsets.h"
 
 void seek_init(struct admin *admin, struct seek *seek, const struct topics *topics)
 {
@@ -43,6 +45,18 @@ static int64_t seek_offset(const struct seek_item *item)
     return min_i64(max_i64(wanted, f->start), f->end);
 }
 
+/* Returns true if a partition has a leader that has not told its offsets. */
+static bool seek_misses_leader(const struct seek *seek)
+{
+    bool misses = false;
+    for (const struct seek_item *item = seek->items; item < seek->items + seek->n; item++) {
+        const struct partition_stats *stats = &item->topic->stats[item->partition];
+        misses |= (stats->start < 0 || stats->end < 0) &&
+                  item->topic->metadata->partitions[item->partition].leader_id >= 0;
+    }
+    return misses;
+}
+
 void seek_resolve(struct admin *admin, const struct topics *topics, struct seek *seek)
 {
     struct topics used = { .metadata = topics->metadata,
@@ -54,7 +68,11 @@ void seek_resolve(struct admin *admin, const struct topics *topics, struct seek 
             used.items[used.n++] = *last; /* shares the stats */
         }
     }
-    topics_measure(admin, &used);
+    struct polling polling = nodes_begin_wait(admin);
+    do {
+        topics_measure(admin, &used);
+    } while (seek_misses_leader(seek) && polling_pause(&polling) &&
+             offsets_refresh_leaders(admin, &used));
     for (size_t i = 0; i < seek->n; i++) {
         if (seek->items[i].to.kind == SEEK_TIME) {
             topics_find_time(admin, &used, seek->items[i].to.n);

@@ -94,7 +94,7 @@ static void transactions_describe(struct kafka *k)
     if (node < 0) {
         return;
     }
-    const struct client_call *call = admin_begin_describe_transaction(&k->admin, node, id);
+    struct client_call *call = admin_begin_describe_transaction(&k->admin, node, id);
     const struct describe_transactions_response *response = admin_finish(&k->admin, call);
     if (response == NULL || response->n_transaction_states != 1) {
         return;

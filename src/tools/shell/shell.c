@@ -264,6 +264,7 @@ bool shell_connect(struct shell *shell, const struct cluster_choice *choice, int
     }
     options.tls = shell->tls;
     shell->timeout_ms = options.timeout_ms;
+    shell->admin->node_wait_ms = options.timeout_ms;
     if (admin_connect(shell->admin, &options) != 0) {
         shell_fail(shell, CTL_USAGE, "'%.*s' names no broker: it has to be HOST:PORT,...",
                    TEXT_ARG(options.bootstrap));

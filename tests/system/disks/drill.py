@@ -16,7 +16,7 @@ from tiered import EARLIEST
 BEFORE_MISTAKE, BEFORE_REMEDY, DURING_REMEDY, AFTER_REMEDY = MOMENTS
 DAY_MS = 86400000
 N_BATCHES, N_KEYS = 90, 60
-N_REPEATS = 20  # a second apart; commands ask a dead node while it is listed, for ten seconds
+N_REPEATS = 20  # a second apart
 IN_TOPIC, IN_KEY, ERASED_KEY = b"of-the-topic.", b"of-the-erased-key.", b"key0"
 
 
@@ -394,7 +394,7 @@ class Drill(Site):
             self.fault(DURING_REMEDY)
         for topic in {"t", *self.topics}:
             if self.ctl("kept", "list", topic, code=None).rows:
-                self.change("kept", "drop", topic)
+                self.ctl("kept", "drop", topic, "--yes")
         if self.draw.remedy == "erasure":
             self.fault(AFTER_REMEDY)
         self.heal()

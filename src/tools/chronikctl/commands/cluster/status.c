@@ -116,6 +116,7 @@ static bool status_find_serving(struct ctl *ctl, struct buf *fault)
  * majority, which `fault` then describes. */
 static bool status_await_serving(struct ctl *ctl, struct buf *fault)
 {
+    ctl->admin.node_wait_ms = 0; /* an unreachable node is a result of the checks */
     struct polling polling = polling_begin(&ctl->admin, STATUS_ELECTION);
     bool is_noted = false;
     while (status_find_serving(ctl, fault)) {

@@ -276,6 +276,7 @@ static bool top_configure(struct top *top)
 
 void run_top(struct ctl *ctl)
 {
+    ctl->admin.node_wait_ms = 0; /* an unreachable node is a result here */
     const struct platform *platform = ctl->shell.platform;
     const char *terminal = platform->variable("TERM");
     struct top top = { .ctl = ctl, .view = TOP_ALL };

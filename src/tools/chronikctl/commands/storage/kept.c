@@ -3,7 +3,7 @@
 #include "kept.h"
 
 #include "in_place.h"
-#include "tools/admin/topics.h"
+#include "tools/admin/nodes.h"
 
 #include <chronik/base/problem.h>
 #include <chronik/meta/bucket_record.h>
@@ -156,7 +156,7 @@ static bool kept_read(struct ctl *ctl, int32_t node, struct kept_list *list)
  * logs for single logs. */
 static bool kept_read_current(struct ctl *ctl, struct kept_list *list)
 {
-    const struct metadata_response *cluster = topics_read_brokers(&ctl->admin);
+    const struct metadata_response *cluster = nodes_read_running(&ctl->admin);
     return cluster != NULL &&
            kept_read(ctl, cluster->controller_id >= 0 ? cluster->controller_id : CLIENT_ANY, list);
 }
@@ -438,6 +438,7 @@ void run_kept_list(struct ctl *ctl)
 {
     struct kept_list list;
     bool is_complete = kept_read(ctl, CLIENT_ANY, &list), wants_all = ctl->args.n_names == 0;
+    stray_rows_note_omissions(ctl, &list.rows, is_complete);
     list.objects_are_chosen = wants_all && list.has_objects;
     for (size_t i = 0; wants_all && i < list.n; i++) {
         list.items[i].is_chosen = !list.items[i].is_part && kept_item_exists(&list.items[i]);
@@ -521,7 +522,9 @@ static bool kept_require_drop(struct ctl *ctl, const struct kept_list *list)
 void run_kept_drop(struct ctl *ctl)
 {
     struct kept_list list;
-    if (!kept_read(ctl, CLIENT_ANY, &list) || !kept_choose_named(ctl, &list, RANK_ANY)) {
+    bool is_complete = kept_read(ctl, CLIENT_ANY, &list);
+    stray_rows_note_omissions(ctl, &list.rows, is_complete);
+    if (!is_complete || !kept_choose_named(ctl, &list, RANK_ANY)) {
         return;
     }
     if (!list.objects_are_chosen && !kept_require_drop(ctl, &list)) {
@@ -684,7 +687,7 @@ static void kept_restore_chosen(struct ctl *ctl, const struct kept_list *list)
  * knows the backups of that metadata. */
 static void kept_explain_objects(struct ctl *ctl)
 {
-    const struct metadata_response *cluster = topics_read_brokers(&ctl->admin);
+    const struct metadata_response *cluster = nodes_read_running(&ctl->admin);
     const struct describe_health_request request = { 0 };
     bool has_backup = false;
     for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {

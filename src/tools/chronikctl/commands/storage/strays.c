@@ -1,7 +1,7 @@
 /* chronikctl stray list and drop. */
 #include "strays.h"
-#include "tools/admin/polling.h"
-#include "tools/admin/topics.h"
+#include "tools/admin/nodes.h"
+#include "tools/admin/requests.h"
 
 static const struct polling_rule STRAY_SCAN = { .pause_ms = 20, .n_pauses = 500 };
 
@@ -151,7 +151,7 @@ static void stray_views_merge(struct buf *views, const struct buf *viewers, stru
 bool stray_rows_read_all(struct ctl *ctl, const struct uuid *topic_id, bool with_bucket,
                          struct stray_rows *rows)
 {
-    const struct metadata_response *cluster = topics_read_brokers(&ctl->admin);
+    const struct metadata_response *cluster = nodes_read_running(&ctl->admin);
     struct buf found = { 0 }, views = { 0 }, viewers = { 0 };
     bool is_complete = cluster != NULL;
     *rows = (struct stray_rows){ .n_nodes = cluster != NULL ? (size_t)cluster->n_brokers : 0 };
@@ -179,6 +179,24 @@ bool stray_rows_read_all(struct ctl *ctl, const struct uuid *topic_id, bool with
     }
     buf_release(&found);
     return is_complete;
+}
+
+void stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, bool is_complete)
+{
+    if (rows->n_nodes == 0) {
+        return;
+    }
+    const struct describe_cluster_response *cluster =
+        admin_try(&ctl->admin, admin_begin_describe_cluster(&ctl->admin, true));
+    for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
+        if (stray_rows_node(rows, cluster->brokers[i].broker_id) == NULL) {
+            ctl_note(ctl, "node %d is offline, so the logs on its disks are not listed",
+                     cluster->brokers[i].broker_id);
+        }
+    }
+    if (!is_complete) {
+        ctl_note(ctl, "the list is incomplete, because a node has not sent its part");
+    }
 }
 
 /* The strays of a deleted topic are selected only by name. */
@@ -272,7 +290,9 @@ static void stray_row_put(struct ctl *ctl, const struct stray_row *row)
 void run_stray_list(struct ctl *ctl)
 {
     struct stray_rows rows;
-    if (stray_rows_read(ctl, &rows) && rows.n == 0 && !ctl->output.json) {
+    bool is_complete = stray_rows_read(ctl, &rows);
+    stray_rows_note_omissions(ctl, &rows, is_complete);
+    if (is_complete && rows.n == 0 && !ctl->output.json) {
         ctl_note(ctl, "no running node has a stray log%s",
                  ctl->args.n_names > 0 ? " of that name" : "");
     }
@@ -284,7 +304,9 @@ void run_stray_list(struct ctl *ctl)
 void run_stray_drop(struct ctl *ctl)
 {
     struct stray_rows rows;
-    if (!stray_rows_read(ctl, &rows) || !stray_rows_cover_names(ctl, &rows)) {
+    bool is_complete = stray_rows_read(ctl, &rows);
+    stray_rows_note_omissions(ctl, &rows, is_complete);
+    if (!is_complete || !stray_rows_cover_names(ctl, &rows)) {
         return;
     }
     for (size_t i = 0; i < rows.n && !ctl_is_confirmed(ctl); i++) {
