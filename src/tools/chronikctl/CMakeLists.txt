@@ -121,17 +121,25 @@ chronik_layer(ctl
     commands/storage/remote.c
     commands/storage/in_place.c
     commands/storage/in_place_groups.c
-    commands/storage/kept.c
+    commands/storage/kept_drop.c
     commands/storage/kept_gaps.c
+    commands/storage/kept_items.c
+    commands/storage/kept_list.c
     commands/storage/kept_offsets.c
     commands/storage/kept_restore.c
+    commands/storage/kept_undelete.c
     commands/storage/log_restore.c
+    commands/storage/log_restore_holds.c
+    commands/storage/log_restore_room.c
+    commands/storage/log_restore_topic.c
+    commands/storage/log_restore_walk.c
     commands/storage/remote_accept.c
     commands/storage/remote_audit.c
     commands/storage/remote_check.c
     commands/storage/remote_list.c
     commands/storage/stray_restore.c
     commands/storage/strays.c
+    commands/storage/undeletion.c
     commands/topics/partition_repair.c
     commands/topics/partitions.c
     commands/topics/policy.c

@@ -1,564 +1,224 @@
-/* Restores a deleted topic (chronik/meta/kept.h) with the procedure of log_restore.h.
- *
- * For each partition the most recent kept log is chosen as the source, and gaps are reported. The
- * controller creates the topic, which serves no client, and the nodes copy what the bucket does not
- * have. The coordinators commit the offsets that the groups had before the topic is opened. The
- * logs that the topic has made redundant are then dropped.
- *
- * With --replace, the controller also deletes the topic that has taken the name, and begins its
- * restore under another name. The other steps follow for that topic at the end. */
-#include "kept.h"
-#include "log_restore.h"
-#include "tools/admin/polling.h"
-#include "tools/admin/requests.h"
-#include "tools/admin/topics.h"
+/* chronikctl kept restore: checks the choice, and hands each item to the restore of its kind. */
+#include "in_place.h"
+#include "kept_items.h"
+#include "tools/admin/nodes.h"
 
-#include <chronik/meta/features.h>
-#include <inttypes.h>
+#include <chronik/base/problem.h>
 
-struct undeletion {
-    struct ctl *ctl;
-    struct log_restore to; /* the id is zero until the topic exists */
-    const struct describe_strays_response_topic *deleted;
-    struct stray_rows rows;
-    const struct stray_row **sources; /* by partition; NULL: no running node has a log */
-    struct uuid displaced;            /* the topic that gives up the name; zero: none */
-    struct text displaced_name;       /* that it is expected to get */
-    int32_t replication;
-    bool may_displace; /* the format level allows that */
-    bool displaces;
-};
-
-/* ---- the sources ------------------------------------------------------------------------------*/
-
-/* Returns true if the log had all committed records when its topic was deleted. */
-static bool undeletion_is_complete(const struct undeletion *u, const struct stray_row *row)
+/* Returns true for all kept records of a topic that is not a deleted topic of the list. */
+static bool kept_item_is_live_series(const struct kept_list *list, const struct kept_item *item)
 {
-    if (row == NULL || row->log.kind != STRAY_KIND_DELETED) {
-        return false;
+    for (size_t i = 0; item->is_series && i < list->n_deleted; i++) {
+        if (uuid_equal(&list->items[i].deleted->id, &item->rows->log.topic_id)) {
+            return false;
+        }
     }
-    const struct describe_strays_response_partition *p =
-        &u->deleted->partitions[row->log.partition];
-    return ids_have(p->complete, p->n_complete, row->node);
+    return item->is_series;
 }
 
-/* The rows of a partition begin with the most recent log. */
-static void undeletion_choose_sources(struct undeletion *u)
+/* Returns false after reporting that a name stands for the records of a live topic and also for a
+ * stray log or a deleted topic. A restore would take only the latter, and a drop takes both. */
+static bool kept_names_are_clear(struct ctl *ctl, const struct kept_list *list)
 {
-    size_t n = 0;
-    u->sources = arena_zalloc_array(&u->ctl->admin.arena, (size_t)u->deleted->n_partitions,
-                                    sizeof(struct stray_row *));
-    for (size_t i = 0; i < u->rows.n; i++) {
-        int32_t index = u->rows.items[i].log.partition;
-        if (index < 0 || index >= u->deleted->n_partitions) {
+    enum { IDS_SHOWN = 8 };
+    for (size_t k = 0; k < ctl->args.n_names; k++) {
+        const char *name = ctl->args.names[k], *ids = "";
+        size_t n_series = 0, n_others = 0;
+        bool resumes = false;
+        for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+            bool is_series = kept_item_is_live_series(list, item);
+            if (!kept_item_has_name(ctl, item, name) ||
+                (!is_series && kept_item_rank(item) != RANK_UNIQUE)) {
+                continue;
+            }
+            resumes |= item->deleted != NULL && item->deleted->fate == KEPT_RESTORING;
+            if ((is_series ? n_series++ : n_others++) < IDS_SHOWN) {
+                const char *kind = item->deleted != NULL ? "deleted topic" : "stray log";
+                ids = arena_printf(&ctl->admin.arena, "%s%s%.*s (%s)", ids, *ids != 0 ? ", " : "",
+                                   TEXT_ARG(item->id), is_series ? "removed records" : kind)
+                          .data;
+            }
+        }
+        if (n_series > 0 && n_others > 0 && !resumes) {
+            ctl_fail(ctl, CTL_USAGE,
+                     "%s stands for several kinds of kept data: choose ids from chronikctl kept "
+                     "list, such as %s",
+                     name, ids);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns false after reporting that the choice does not say which topic gets a name. */
+static bool kept_choice_is_clear(struct ctl *ctl, const struct kept_list *list)
+{
+    for (size_t i = 0; i < list->n_deleted; i++) {
+        const struct kept_item *a = &list->items[i];
+        for (size_t k = i + 1; a->is_chosen && k < list->n; k++) {
+            const struct kept_item *b = &list->items[k];
+            /* Two unfinished restores, as --replace leaves them, have their names already. */
+            bool are_namesakes =
+                a->deleted != NULL && b->deleted != NULL && text_equal(a->topic, b->topic) &&
+                (a->deleted->fate != KEPT_RESTORING || b->deleted->fate != KEPT_RESTORING);
+            if (b->is_chosen && (are_namesakes || args_has(&ctl->args, FLAG_AS))) {
+                ctl_fail(ctl, CTL_USAGE,
+                         "both %.*s and %.*s would get the name: choose one id from chronikctl "
+                         "kept list",
+                         TEXT_ARG(a->id), TEXT_ARG(b->id));
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* Returns false after reporting that several resets of one group are chosen. */
+static bool kept_offsets_are_clear(struct ctl *ctl, const struct kept_list *list)
+{
+    const struct kept_item *last = NULL;
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (!item->is_chosen || item->offsets == NULL) {
             continue;
         }
-        u->rows.items[n] = u->rows.items[i];
-        const struct stray_row *row = &u->rows.items[n++], *best = u->sources[index];
-        if (best == NULL || (undeletion_is_complete(u, row) && !undeletion_is_complete(u, best))) {
-            u->sources[index] = row;
-        }
-    }
-    u->rows.n = n;
-}
-
-/* Says what the partition may lack. Returns false if that needs the operator's consent. */
-static bool undeletion_check_partition(const struct undeletion *u, int32_t index)
-{
-    const struct describe_strays_response_partition *p = &u->deleted->partitions[index];
-    const struct stray_row *source = u->sources[index];
-    const char *name =
-        arena_printf(&u->ctl->admin.arena, "%.*s-%d", TEXT_ARG(u->deleted->name), index).data;
-    bool is_complete = undeletion_is_complete(u, source), is_safe = true;
-    int64_t end = max_i64(source != NULL ? source->log.end : 0, p->remote_end);
-    for (int32_t i = 0; i < p->n_replicas; i++) {
-        const struct stray_node *node = stray_rows_node(&u->rows, p->replicas[i]);
-        if (node == NULL || node->has_offline) {
-            ctl_note(u->ctl,
-                     "%s: node %d or one of its disks is offline, and may have %srecords from "
-                     "offset %" PRId64 " on",
-                     name, p->replicas[i], is_complete ? "uncommitted " : "", end);
-            is_safe &= is_complete;
-        }
-    }
-    if (source == NULL) {
-        ctl_note(u->ctl,
-                 "%s: no running node has its log, so any records from offset %" PRId64
-                 " on are missing",
-                 name, end);
-        is_safe &= u->deleted->remote_size >= 0; /* objects may outlast the logs by design */
-    } else if (!is_complete) {
-        ctl_note(u->ctl,
-                 "%s: the best log, on node %d, was damaged or not in the ISR, so records from "
-                 "offset %" PRId64 " on may be missing",
-                 name, source->node, end);
-        is_safe = false;
-    }
-    if (source != NULL && p->remote_end >= 0 && source->log.start > p->remote_end) {
-        ctl_note(u->ctl, "%s: the offsets %" PRId64 " to %" PRId64 " are missing", name,
-                 p->remote_end, source->log.start - 1);
-    }
-    if (source != NULL && p->remote_end < 0 && u->deleted->was_tiered && source->log.start > 0) {
-        ctl_note(u->ctl,
-                 "%s: the deleted topic no longer has objects in the bucket, so the records before "
-                 "offset %" PRId64 " are missing",
-                 name, source->log.start);
-    }
-    return is_safe;
-}
-
-static bool undeletion_check(const struct undeletion *u)
-{
-    bool is_safe = true;
-    for (int32_t i = 0; i < u->deleted->n_partitions; i++) {
-        is_safe &= undeletion_check_partition(u, i);
-    }
-    if (!is_safe && !args_has(&u->ctl->args, FLAG_FORCE)) {
-        ctl_fail(u->ctl, CTL_FAILED,
-                 "%.*s may lack committed records: start any offline nodes, or add --force to "
-                 "restore what is there",
-                 TEXT_ARG(u->to.name));
-        return false;
-    }
-    return true;
-}
-
-/* ---- the topic --------------------------------------------------------------------------------*/
-
-/* The partitions return to their former nodes. */
-static struct create_topics_request_assignment *undeletion_assign(const struct undeletion *u)
-{
-    struct create_topics_request_assignment *all =
-        ctl_items(u->ctl, u->deleted->n_partitions, create_topics_request_assignment);
-    for (int32_t i = 0; i < u->deleted->n_partitions; i++) {
-        const struct describe_strays_response_partition *p = &u->deleted->partitions[i];
-        all[i].partition_index = i;
-        all[i].broker_ids = arena_zalloc_array(
-            &u->ctl->admin.arena, (size_t)p->n_replicas + u->rows.n_nodes, sizeof(int32_t));
-        if (u->sources[i] != NULL) {
-            log_restore_add_replica(&all[i], u->replication, u->sources[i]->node);
-        }
-        for (int32_t k = 0; k < p->n_replicas; k++) {
-            if (stray_rows_node(&u->rows, p->replicas[k]) != NULL) {
-                log_restore_add_replica(&all[i], u->replication, p->replicas[k]);
-            }
-        }
-        for (size_t k = 0; k < u->rows.n_nodes; k++) {
-            log_restore_add_replica(&all[i], u->replication,
-                                    u->rows.nodes[((size_t)i + k) % u->rows.n_nodes].id);
-        }
-        for (int32_t k = 0; k < p->n_replicas; k++) {
-            log_restore_add_replica(&all[i], u->replication, p->replicas[k]);
-        }
-        if (all[i].n_broker_ids < u->replication) {
-            ctl_fail(u->ctl, CTL_FAILED, "%.*s needs %d nodes: ask for fewer with --replicas",
-                     TEXT_ARG(u->to.name), u->replication);
-            return NULL;
-        }
-    }
-    return all;
-}
-
-/* Estimates the bytes of a partition's source that the bucket does not have. */
-static int64_t undeletion_copy_bytes(const struct undeletion *u, int32_t index)
-{
-    const struct stray_row *row = u->sources[index];
-    int64_t from =
-        row != NULL ? max_i64(row->log.start, u->deleted->partitions[index].remote_end) : 0;
-    if (row == NULL || from >= row->log.end) {
-        return 0;
-    }
-    return (int64_t)((double)row->log.size * (double)(row->log.end - from) /
-                     (double)(row->log.end - row->log.start));
-}
-
-/* The kept logs stay during the copy, which must not fill a disk that other topics use. */
-static bool undeletion_has_room(const struct undeletion *u,
-                                const struct create_topics_request_assignment *all)
-{
-    int32_t n = u->deleted->n_partitions;
-    int64_t *bytes = arena_zalloc_array(&u->ctl->admin.arena, (size_t)n, sizeof *bytes);
-    for (int32_t i = 0; i < n; i++) {
-        bytes[i] = undeletion_copy_bytes(u, i);
-    }
-    return log_restore_has_room(&u->to, &u->rows, all, bytes, n);
-}
-
-/* Sets `displaced` if a topic has the name. Returns false after reporting a failure. */
-static bool undeletion_find_displaced(struct undeletion *u)
-{
-    struct admin *admin = &u->ctl->admin;
-    struct topics topics;
-    if (!topics_read_all(admin, &topics)) {
-        return false;
-    }
-    const struct topic *namesake = topics_find(&topics, u->to.name);
-    u->displaced = namesake != NULL ? namesake->metadata->topic_id : UUID_ZERO;
-    unsigned n = 0;
-    do {
-        u->displaced_name = kept_displaced_name(&admin->arena, u->to.name, ++n);
-    } while (topics_find(&topics, u->displaced_name) != NULL);
-    return true;
-}
-
-/* Returns the controller's answer, or NULL after reporting a failure. */
-static const struct create_topics_response_topic *
-undeletion_request_topic(struct undeletion *u, struct create_topics_request_assignment *all)
-{
-    struct ctl *ctl = u->ctl;
-    char id[UUID_TEXT_LEN + 1], other[UUID_TEXT_LEN + 1];
-    struct create_topics_request_config config = { text_of(UNDELETE_CONFIG),
-                                                   text_of(uuid_format(&u->deleted->id, id)) };
-    if (u->displaces && !undeletion_find_displaced(u)) {
-        return NULL;
-    }
-    if (!uuid_is_zero(&u->displaced)) {
-        config.value =
-            arena_printf(&ctl->admin.arena, "%s %s", id, uuid_format(&u->displaced, other));
-    }
-    struct create_topics_request_topic topic = { .name = u->to.name,
-                                                 .num_partitions = -1,
-                                                 .replication_factor = -1,
-                                                 .assignments = all,
-                                                 .n_assignments = u->deleted->n_partitions,
-                                                 .configs = &config,
-                                                 .n_configs = 1 };
-    const struct create_topics_response *response = admin_create_topics(
-        &ctl->admin, &topic, 1, CREATE_TOPICS_COUNTS, args_has(&ctl->args, FLAG_PLAN));
-    return response != NULL && response->n_topics == 1 ? response->topics : NULL;
-}
-
-/* A displacement is repeated if a producer has taken the name since the topics were listed, or if
- * the present topic is electing a leader. */
-static bool undeletion_create(struct log_restore *restore)
-{
-    struct undeletion *u = container_of(restore, struct undeletion, to);
-    struct ctl *ctl = u->ctl;
-    char id[UUID_TEXT_LEN + 1];
-    struct create_topics_request_assignment *all = undeletion_assign(u);
-    if (all == NULL || !undeletion_has_room(u, all)) {
-        return false;
-    }
-    struct polling polling =
-        polling_begin(&ctl->admin, (struct polling_rule){ .pause_ms = 500, .n_pauses = 19 });
-    const struct create_topics_response_topic *made;
-    do {
-        made = undeletion_request_topic(u, all);
-    } while (
-        u->displaces && made != NULL &&
-        (made->error == KAFKA_TOPIC_ALREADY_EXISTS || made->error == KAFKA_LEADER_NOT_AVAILABLE) &&
-        polling_pause(&polling));
-    if (made == NULL) {
-        return false;
-    }
-    uuid_format(&u->deleted->id, id);
-    if (made->error == KAFKA_NONE && !uuid_is_zero(&u->displaced)) {
-        ctl_note(ctl, "the present topic %.*s gives up its name, and its records move to %.*s",
-                 TEXT_ARG(u->to.name), TEXT_ARG(u->displaced_name));
-    }
-    if (made->error != KAFKA_NONE) {
-        ctl_refused(ctl, "topic", made->name, made->error, made->error_message);
-    }
-    if (made->error == KAFKA_TOPIC_ALREADY_EXISTS) {
-        ctl_note(ctl, "give the deleted topic another name: chronikctl kept restore %s --as NAME",
-                 id);
-    }
-    if (made->error == KAFKA_TOPIC_ALREADY_EXISTS && !u->displaces && u->may_displace) {
-        ctl_note(ctl,
-                 "or give the present topic another name: chronikctl kept restore %s --replace",
-                 id);
-    }
-    u->to.id = made->topic_id;
-    return made->error == KAFKA_NONE;
-}
-
-/* Among equal logs, the source is on the former preferred leader, which keeps the leaders
- * balanced; or on the leader of the topic that an interrupted run has created. */
-static bool undeletion_prefer_leaders(struct undeletion *u)
-{
-    const struct metadata_response_topic *target = NULL;
-    if (u->to.exists) {
-        const char *name = arena_printf(&u->ctl->admin.arena, "%.*s", TEXT_ARG(u->to.name)).data;
-        const struct metadata_response *response = admin_metadata(&u->ctl->admin, &name, 1);
-        if (response == NULL) {
+        if (last != NULL && text_equal(last->topic, item->topic)) {
+            ctl_fail(ctl, CTL_USAGE,
+                     "the offsets of %.*s were changed several times: choose one id from "
+                     "chronikctl kept list %.*s",
+                     TEXT_ARG(item->topic), TEXT_ARG(item->topic));
             return false;
         }
-        target = response->n_topics == 1 ? response->topics : NULL;
-    }
-    for (size_t i = 0; i < u->rows.n; i++) {
-        const struct stray_row *row = &u->rows.items[i];
-        int32_t index = row->log.partition;
-        const struct describe_strays_response_partition *p = &u->deleted->partitions[index];
-        int32_t leader = p->n_replicas > 0 ? p->replicas[0] : -1;
-        if (target != NULL && index < target->n_partitions) {
-            leader = target->partitions[index].leader_id;
-        }
-        if (row->node == leader && undeletion_is_complete(u, row) &&
-            row->log.end == u->sources[index]->log.end &&
-            row->log.last_epoch == u->sources[index]->log.last_epoch &&
-            (row->log.start <= max_i64(u->sources[index]->log.start, p->remote_end))) {
-            u->sources[index] = row;
-        }
+        last = item;
     }
     return true;
 }
 
-/* ---- the records ------------------------------------------------------------------------------*/
-
-/* Leaves out the complete logs that have nothing beyond the bucket. */
-static void undeletion_list_sources(struct undeletion *u)
+/* Returns false after reporting gaps. Sources that were chosen one by one need not join. */
+static bool kept_choice_is_complete(struct ctl *ctl, const struct kept_list *list)
 {
-    u->to.sources = ctl_items(u->ctl, u->deleted->n_partitions, log_source);
-    for (int32_t i = 0; i < u->deleted->n_partitions; i++) {
-        const struct stray_row *row = u->sources[i];
-        bool is_complete = undeletion_is_complete(u, row);
-        bool has_records = row != NULL && !stray_row_is_unused(row) &&
-                           row->log.end > u->deleted->partitions[i].remote_end;
-        if (has_records || !is_complete) {
-            u->to.sources[u->to.n_sources++] = (struct log_source){
-                .partition = i, .row = has_records ? row : NULL, .may_lack_markers = !is_complete
-            };
+    bool is_complete = true;
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_chosen && item->is_series) {
+            is_complete &= kept_gaps_check(ctl, &list->rows, item->rows, item->n_rows);
+        }
+    }
+    return is_complete;
+}
+
+/* Names the records and offsets that a drop of the same names would delete without a restore. */
+static void kept_note_omitted(struct ctl *ctl, const struct kept_list *list)
+{
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        bool is_named = false;
+        for (size_t k = 0; k < ctl->args.n_names; k++) {
+            is_named |= kept_item_has_name(ctl, item, ctl->args.names[k]);
+        }
+        if (is_named && !item->is_chosen && (item->is_series || item->offsets != NULL)) {
+            ctl_note(ctl, "%.*s is kept under the same name, and is restored only by that id",
+                     TEXT_ARG(item->id));
         }
     }
 }
 
-/* Tries the nodes in turn, which needs no ACL on __consumer_offsets. Returns NULL if no node has
- * succeeded within the timeout. */
-static const struct alter_stray_response *
-undeletion_commit_shard(const struct undeletion *u, const struct alter_stray_request *request,
-                        bool waits)
+/* Adds the chosen kept records. The parts of a series follow it in the list. */
+static void kept_enqueue_records(struct restore_queue *queue, const struct kept_list *list)
 {
-    struct admin *admin = &u->ctl->admin;
-    struct polling polling =
-        polling_begin(admin, (struct polling_rule){ .pause_ms = 100, .limit_ms = 20000 });
-    do {
-        for (size_t i = 0; i < u->rows.n_nodes; i++) {
-            const struct alter_stray_response *response = admin_try(
-                admin, admin_begin(admin, &wire_alter_stray, 1, u->rows.nodes[i].id, request));
-            if (response != NULL && response->error == KAFKA_NONE) {
-                return response;
+    bool has_series = false;
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_series) {
+            has_series = item->is_chosen;
+        } else if (kept_item_has_records(item) && (has_series || item->is_chosen)) {
+            kept_enqueue(queue, item);
+        }
+    }
+}
+
+/* Restores the chosen deleted topics, single logs and kept records, in that order. */
+static void kept_restore_chosen(struct ctl *ctl, const struct kept_list *list)
+{
+    struct restore_queue queue = kept_new_queue(ctl, list);
+    size_t n_logs = 0;
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_chosen && item->offsets == NULL && !kept_item_has_records(item)) {
+            kept_enqueue(&queue, item);
+            n_logs += item->deleted == NULL;
+        }
+    }
+    const struct stray_row *records = queue.end;
+    kept_enqueue_records(&queue, list);
+    for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
+        if (item->is_chosen && item->deleted != NULL) {
+            restore_queue_take(&queue, item->n_rows);
+            kept_restore_topic(ctl, &item->deleted->id, &queue, false);
+        }
+    }
+    if (ctl->shell.code == CTL_OK && n_logs > 0) {
+        ctl_note(ctl, "single logs have no settings: their new topic has no limit of retention, "
+                      "unless a topic policy demands a limit");
+        stray_rows_restore(ctl, &queue, n_logs, !args_has(&ctl->args, FLAG_AS));
+    }
+    for (const struct stray_row *row = records; row < queue.end; row++) {
+        stray_row_has_node(ctl, row);
+    }
+    if (ctl->shell.code == CTL_OK) {
+        stray_rows_restore(ctl, &queue, (size_t)(queue.end - records), false);
+    }
+}
+
+/* Only the metadata of their own history describes stray objects, and the controller's health check
+ * knows the backups of that metadata. */
+static void kept_explain_objects(struct ctl *ctl)
+{
+    const struct metadata_response *cluster = nodes_read_running(&ctl->admin);
+    const struct describe_health_request request = { 0 };
+    bool has_backup = false;
+    for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
+        const struct describe_health_response *health = admin_request(
+            &ctl->admin, &wire_describe_health, 0, cluster->brokers[i].node_id, &request);
+        for (int32_t k = 0; health != NULL && k < health->n_warnings; k++) {
+            const struct describe_health_response_fact *fact = health->warnings[k].facts;
+            if (health->warnings[k].n_facts > 0 && fact->value.len > 0 &&
+                text_is(fact->problem, problem_info(PROBLEM_STRAY_BACKUP)->id)) {
+                ctl_note(ctl, "chronikd --restore '%.*s' --restore-cluster %.*s",
+                         TEXT_ARG(fact->value), TEXT_ARG(fact->path));
+                has_backup = true;
             }
         }
-    } while (waits && polling_pause(&polling));
-    return NULL;
+    }
+    ctl_fail(ctl, CTL_FAILED,
+             "stray objects belong to another history, which only a separate node can read: %s",
+             has_backup ? "run a command from above with an empty log directory and free ports, "
+                          "and consume from that node"
+                        : "that node needs a stray metadata backup, but the controller has found "
+                          "none so far; see chronikctl status");
 }
 
-static bool undeletion_commit_offsets(struct log_restore *restore)
+void run_kept_restore(struct ctl *ctl)
 {
-    const struct undeletion *u = container_of(restore, struct undeletion, to);
-    struct ctl *ctl = u->ctl;
-    struct alter_stray_request request = { .path = text_of(""),
-                                           .action = STRAY_COMMIT,
-                                           .topic = text_of(""),
-                                           .topic_id = u->to.id,
-                                           .n_ends = u->deleted->n_partitions };
-    request.ends = arena_zalloc_array(&ctl->admin.arena, (size_t)request.n_ends, sizeof(int64_t));
-    for (int32_t i = 0; i < request.n_ends; i++) {
-        request.ends[i] = max_i64(u->sources[i] != NULL ? u->sources[i]->log.end : 0,
-                                  u->deleted->partitions[i].remote_end);
-    }
-    int64_t n_offsets = 0, n_withheld = 0;
-    int32_t n_failed = 0;
-    request.shard = -1;
-    for (int32_t n_shards = 0; request.shard < n_shards; request.shard++) {
-        const struct alter_stray_response *response =
-            undeletion_commit_shard(u, &request, n_failed == 0);
-        if (response != NULL) {
-            n_offsets += response->offsets;
-            n_withheld += response->withheld;
-            n_shards = response->shard_count;
-        } else {
-            n_failed++;
-        }
-    }
-    if (n_failed > 0 && !args_has(&ctl->args, FLAG_FORCE)) {
-        ctl_fail(ctl, CTL_FAILED,
-                 "a group coordinator is unavailable, so %.*s serves no client yet: see chronikctl "
-                 "status and repeat the command, or use chronikctl kept restore --force to go on "
-                 "without the offsets of its groups",
-                 TEXT_ARG(u->to.name));
-        return false;
-    }
-    ctl_note(ctl, "committed offsets of groups that have returned to %.*s: %" PRId64 "%s",
-             TEXT_ARG(u->to.name), n_offsets,
-             n_failed > 0 ? "; a coordinator is unavailable, so set the offsets of its groups with "
-                            "chronikctl group seek"
-                          : "");
-    if (n_withheld > 0) {
-        ctl_note(ctl,
-                 "offsets that have not returned, for lack of Read on their groups: %" PRId64
-                 "; the owners of those groups can set them with chronikctl group seek",
-                 n_withheld);
-    }
-    return true;
-}
-
-/* Logs of the ISR are prefixes of each other, unless the source has lost a part. */
-static void undeletion_retire(const struct undeletion *u)
-{
-    if (admin_lacks(&u->ctl->admin, ACL_ALTER)) {
-        ctl_note(u->ctl, "the logs of the deleted topic stay in chronikctl kept list until their "
-                         "grace period ends");
+    struct kept_list list;
+    if (args_has(&ctl->args, FLAG_IN_PLACE)) {
+        in_place_restore(ctl);
         return;
     }
-    for (size_t i = 0; i < u->rows.n; i++) {
-        const struct stray_row *row = &u->rows.items[i], *source = u->sources[row->log.partition];
-        bool is_covered = !u->to.is_damaged && !u->to.is_unchecked &&
-                          (row == source || !u->to.has_hole) && undeletion_is_complete(u, row) &&
-                          row->log.end <= source->log.end;
-        if (stray_row_is_unused(row) || is_covered) {
-            stray_row_drop(u->ctl, row);
-        } else {
-            ctl_note(u->ctl,
-                     "node %d still keeps the log %.*s, which may have other records of partition "
-                     "%d (offsets %" PRId64 " to %" PRId64 ")",
-                     row->node, TEXT_ARG(stray_row_id(row)), row->log.partition, row->log.start,
-                     row->log.end - 1);
-        }
-    }
-}
-
-static void undeletion_put_partition(const struct undeletion *u, int32_t index)
-{
-    const struct describe_strays_response_partition *p = &u->deleted->partitions[index];
-    struct stray_row row = { .node = -1, .log.partition = index };
-    row = u->sources[index] != NULL ? *u->sources[index] : row;
-    row.log.start = p->remote_start >= 0 ? p->remote_start : row.log.start;
-    row.log.end = max_i64(p->remote_end, row.log.end);
-    log_restore_put(&u->to, &row, false);
-}
-
-/* `as` is the name of the new topic; NULL: the deleted topic's own name. */
-static bool undeletion_read(struct undeletion *u, const struct uuid *id, const char *as)
-{
-    struct ctl *ctl = u->ctl;
-    struct describe_strays_request request = { .after = text_of(""),
-                                               .lists_topics = true,
-                                               .topic_id = *id };
-    const struct describe_strays_response *page = stray_rows_page(ctl, CLIENT_ANY, &request);
-    if (page == NULL || !stray_rows_read_all(ctl, id, false, &u->rows)) {
-        return false;
-    }
-    if (page->n_topics != 1) {
-        ctl_fail(ctl, CTL_FAILED, "the deleted topic is no longer kept: see chronikctl kept list");
-        return false;
-    }
-    u->may_displace = page->keeps_changes;
-    u->deleted = page->topics;
-    u->to = (struct log_restore){ .ctl = ctl,
-                                  .name = as != NULL ? text_of(as) : u->deleted->name,
-                                  .id = u->deleted->target_id,
-                                  .exists = !uuid_is_zero(&u->deleted->target_id),
-                                  .queue = u->to.queue,
-                                  .is_undeletion = true,
-                                  .create = undeletion_create,
-                                  .finish = undeletion_commit_offsets };
-    u->replication = args_number(&ctl->args, FLAG_REPLICAS, u->deleted->replication);
-    undeletion_choose_sources(u);
-    if (!u->to.exists) {
-        return true;
-    }
-    u->to.name = u->deleted->target;
-    /* Below level 15, a node may skip the uploaded records without saying so. */
-    u->to.is_unchecked = !page->keeps_changes && u->deleted->remote_size >= 0;
-    if (as != NULL && !text_is(u->to.name, as)) {
-        ctl_fail(ctl, CTL_FAILED,
-                 "the topic is being restored as %.*s: leave out --as, or delete that topic",
-                 TEXT_ARG(u->to.name));
-        return false;
-    }
-    return true;
-}
-
-/* Without Alter on the cluster, a user restores only a topic that it may read and delete. */
-static bool undeletion_require(struct undeletion *u)
-{
-    struct admin *admin = &u->ctl->admin;
-    struct rights needed = { .n = 0 };
-    bool is_new = !u->to.exists, is_own = admin_is_confined(admin, ACL_ALTER);
-    if (!is_own || !u->may_displace || (is_new && u->replication != u->deleted->replication)) {
-        rights_add(admin, &needed, ACL_CLUSTER, TEXT_NULL, ACL_ALTER);
-        is_own = false;
-    }
-    if (is_own) {
-        stray_add_owner_rights(admin, &needed, ACL_TOPIC, u->deleted->name);
-        rights_add(admin, &needed, ACL_TOPIC, u->to.name, ACL_WRITE);
-    }
-    if (is_new) {
-        rights_add(admin, &needed, ACL_TOPIC, u->to.name, ACL_CREATE);
-    }
-    if (is_own && u->displaces) {
-        if (!undeletion_find_displaced(u)) {
-            return false;
-        }
-        if (!text_equal(u->to.name, u->deleted->name)) {
-            stray_add_owner_rights(admin, &needed, ACL_TOPIC, u->to.name);
-        }
-        rights_add(admin, &needed, ACL_TOPIC, u->displaced_name, ACL_CREATE);
-        rights_add(admin, &needed, ACL_TOPIC, u->displaced_name, ACL_WRITE);
-    }
-    return rights_require(admin, &needed, &wire_alter_stray);
-}
-
-/* Returns false after reporting a failure. */
-static bool undeletion_run(struct undeletion *u, bool is_undelete)
-{
-    struct ctl *ctl = u->ctl;
-    if (!undeletion_require(u) || !undeletion_prefer_leaders(u) || !undeletion_check(u)) {
-        return false;
-    }
-    undeletion_list_sources(u);
-    if (!log_restore_run(&u->to)) {
-        return false;
-    }
-    if (!args_has(&ctl->args, FLAG_PLAN)) {
-        undeletion_retire(u);
-    }
-    for (int32_t i = 0; !is_undelete && i < u->deleted->n_partitions; i++) {
-        undeletion_put_partition(u, i);
-    }
-    if (is_undelete) {
-        output_text(&ctl->output, u->to.name);
-        output_number(&ctl->output, u->deleted->n_partitions);
-        output_number(&ctl->output, u->replication);
-    }
-    return true;
-}
-
-/* The controller has begun this restore, unless the topic was deleted in time. */
-static bool undeletion_restore_displaced(const struct undeletion *u)
-{
-    struct undeletion other = { .ctl = u->ctl, .to.queue = u->to.queue };
-    if (!undeletion_read(&other, &u->displaced, NULL)) {
-        return false;
-    }
-    if (!other.to.exists) {
-        return true;
-    }
-    const struct create_topics_request_assignment *all = undeletion_assign(&other);
-    return all != NULL && undeletion_has_room(&other, all) && undeletion_run(&other, false);
-}
-
-void kept_restore_topic(struct ctl *ctl, const struct uuid *id, struct restore_queue *queue,
-                        bool is_undelete)
-{
-    struct undeletion u = { .ctl = ctl, .to.queue = queue };
-    if (!undeletion_read(&u, id, args_value(&ctl->args, FLAG_AS))) {
+    if ((!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
+        !kept_read_current(ctl, &list) || !kept_choose_named(ctl, &list, RANK_UNIQUE) ||
+        !kept_choice_is_clear(ctl, &list) || !kept_offsets_are_clear(ctl, &list)) {
         return;
     }
-    u.displaces = args_has(&ctl->args, FLAG_REPLACE) && !u.to.exists;
-    if (u.displaces && !u.may_displace) {
-        ctl_fail(ctl, CTL_FAILED, "--replace needs format level %d: run chronikctl upgrade first",
-                 LEVEL_OF_UNDOING);
+    bool means_topics = args_has(&ctl->args, FLAG_REPLACE) || args_has(&ctl->args, FLAG_REPLICAS);
+    if ((!means_topics && !kept_names_are_clear(ctl, &list)) ||
+        !kept_choice_is_complete(ctl, &list)) {
         return;
     }
-    bool is_restored = undeletion_run(&u, is_undelete);
-    if (!uuid_is_zero(&u.displaced) && !uuid_is_zero(&u.to.id) &&
-        !args_has(&ctl->args, FLAG_PLAN) && !(is_restored && undeletion_restore_displaced(&u))) {
-        char text[UUID_TEXT_LEN + 1];
-        ctl_note(ctl,
-                 "the records of the displaced topic are kept until you finish its restore: "
-                 "chronikctl kept restore %s",
-                 uuid_format(&u.displaced, text));
+    if (list.objects_are_chosen) {
+        kept_explain_objects(ctl);
+        return;
+    }
+    kept_note_omitted(ctl, &list);
+    kept_restore_chosen(ctl, &list);
+    for (size_t i = 0; i < list.n; i++) { /* last, since their rows have other columns */
+        if (list.items[i].is_chosen && list.items[i].offsets != NULL) {
+            reset_row_restore(ctl, list.items[i].offsets);
+        }
     }
 }

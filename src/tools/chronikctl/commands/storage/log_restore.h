@@ -1,8 +1,8 @@
-/* The procedure that brings kept logs back as a topic, for deleted topics (kept_restore.c) and for
+/* The procedure that brings kept logs back as a topic, for deleted topics (undeletion.c) and for
  * stray logs and kept records (stray_restore.c).
  *
- * 1. If the nodes have room, the topic is created. It serves no client
- *    (chronik/meta/stray_restore.h).
+ * 1. If the nodes have room, log_restore_create() creates the topic. It serves no client
+ *    (chronik/meta/stray_restore.h). log_restore_run() takes the other steps.
  * 2. The nodes hold the sources, and those of the command's following restores. The sources then
  *    neither expire nor give up their space. The holds have a deadline, and are renewed.
  * 3. The node of each source leads its partition, and copies the source. The copy stops before it
@@ -22,6 +22,7 @@
 struct log_source {
     int32_t partition;
     const struct stray_row *row; /* NULL: lost, but an interrupted run may have copied a part */
+    int64_t bytes;               /* of the copy; an estimate */
     bool may_lack_markers;       /* even of transactions that their coordinators have completed */
 
     /* Private: where the copy continues. */
@@ -38,14 +39,18 @@ struct log_restore {
     bool has_gate;      /* STRAY_GATE_CONFIG closes the topic, instead of the state RESTORING */
     struct restore_queue *queue;
 
+    /* Only for a deleted topic. */
+    struct uuid deleted;
+    bool displaces;             /* a topic that has the name gives it up */
+    struct uuid displaced;      /* that topic; zero: none */
+    struct text displaced_name; /* that it is expected to get */
+
     /* Only kept records have several sources for a partition. These sources are adjacent, and in
      * the order of their offsets. */
     struct log_source *sources;
     size_t n_sources;
 
-    /* Both return false after reporting a failure. With --plan, `create` only validates. `finish`
-     * is called after the copy, before the topic opens. */
-    bool (*create)(struct log_restore *restore);
+    /* Is called after the copy, before the topic opens. Returns false after reporting a failure. */
     bool (*finish)(struct log_restore *restore);
 
     bool is_damaged;   /* out: a source has an invalid batch, or lacks a file */
@@ -55,12 +60,40 @@ struct log_restore {
 
     /* Private. */
     uint64_t n_steps;
-    bool differs;          /* the topic has other batches than a source */
-    int64_t gap_end;       /* of the partition's last gap that was reported */
-    uint64_t held_ns;      /* when the holds were last requested */
-    int32_t short_node;    /* the node whose disk has stopped the copy; -1: none */
+    bool differs;     /* the topic has other batches than a source */
+    int64_t gap_end;  /* of the partition's last gap that was reported */
+    uint64_t held_ns; /* when the holds were last requested */
+    bool is_short;    /* a disk of `short_node` has stopped the copy */
+    int32_t short_node;
     bool has_lost_contact; /* the last step got no response */
 };
+
+/* The topic that a restore needs. */
+struct log_layout {
+    int32_t n_partitions;
+    int32_t replication;                                     /* -1: the cluster's default */
+    const struct describe_strays_response_partition *former; /* of a deleted topic; or NULL */
+    const struct stray_row *hosts; /* the logs whose nodes get a replica, sorted by partition */
+    size_t n_hosts;
+    struct stray_rows held; /* the running nodes, and the logs that stay during the copy */
+    const struct create_topics_request_config *configs;
+    size_t n_configs;
+};
+
+enum log_creation {
+    LOG_CREATION_DONE,
+    LOG_CREATION_NAME_TAKEN,
+    LOG_CREATION_NO_ROOM, /* on the nodes, or under a topic policy */
+    LOG_CREATION_FAILED,
+};
+
+/* Creates the topic for the `sources`, and sets `id`; with --plan, it only validates. A failure is
+ * reported, and the caller adds its advice. */
+enum log_creation log_restore_create(struct log_restore *restore, const struct log_layout *layout);
+
+/* For a topic that the controller has created. Returns false after reporting that the nodes are too
+ * few, or lack the room. */
+bool log_restore_fits(const struct log_restore *restore, const struct log_layout *layout);
 
 /* Returns false after reporting a failure. */
 bool log_restore_run(struct log_restore *restore);
@@ -70,8 +103,8 @@ bool log_restore_run(struct log_restore *restore);
 bool log_restore_try_name(struct log_restore *restore, const struct topics *topics,
                           struct text name);
 
-/* Returns the setting with which CreateTopics makes the topic for logs or records. */
-struct create_topics_request_config log_restore_order(const struct log_restore *restore);
+/* Sets `displaced` and `displaced_name`. Returns false after reporting a failure. */
+bool log_restore_find_displaced(struct log_restore *restore);
 
 /* Sets the timestamp of the row's first batch, or 0. Returns false after reporting a failure. */
 bool log_restore_peek(struct log_restore *restore, const struct stray_row *row, int64_t *ret_ms);
@@ -80,21 +113,10 @@ bool log_restore_peek(struct log_restore *restore, const struct stray_row *row, 
  * that read the sources. */
 void log_restore_renew_holds(struct log_restore *restore);
 
-/* Returns false after reporting that a node lacks the room for its replicas in `all`. `bytes` has
- * the size of each partition's copy. `held` has the nodes, and the logs that stay meanwhile. With
- * --plan, the copy then counts against the room of the following restores. */
-bool log_restore_has_room(const struct log_restore *restore, const struct stray_rows *held,
-                          const struct create_topics_request_assignment *all, const int64_t *bytes,
-                          int32_t n_partitions);
-
 /* Returns KAFKA_NONE if the topic has all batches of the log, or an error for
  * log_restore_error_text(). */
 int16_t log_restore_compare(struct log_restore *restore, const struct stray_row *row);
 struct text log_restore_error_text(const struct stray_row *row, int16_t error);
-
-/* Adds the node, unless it is a replica already or the partition has `max` replicas. */
-void log_restore_add_replica(struct create_topics_request_assignment *to, int32_t max,
-                             int32_t node);
 
 /* Adds a row of output for a log. `is_kept`: the topic lacks a part of that log. */
 void log_restore_put(const struct log_restore *restore, const struct stray_row *row, bool is_kept);

@@ -93,26 +93,6 @@ static void restoration_offer_in_place(const struct restoration *r)
     }
 }
 
-/* Returns the controller's answer, or NULL after reporting a failure. */
-static const struct create_topics_response_topic *
-restoration_request_topic(const struct restoration *r, struct create_topics_request_topic *topic,
-                          bool validate_only)
-{
-    const struct create_topics_response *response =
-        admin_create_topics(&r->ctl->admin, topic, 1, CREATE_TOPICS_COUNTS, validate_only);
-    if (response == NULL || response->n_topics != 1) {
-        return NULL;
-    }
-    const struct create_topics_response_topic *made = &response->topics[0];
-    if (made->error != KAFKA_NONE) {
-        ctl_refused(r->ctl, "topic", made->name, made->error, made->error_message);
-    }
-    if (made->error == KAFKA_POLICY_VIOLATION) {
-        restoration_offer_in_place(r);
-    }
-    return made->error == KAFKA_NONE ? made : NULL;
-}
-
 /* Finds the least retention.ms and retention.bytes with which no record expires at once. Retention
  * begins with the first segment, so the first batch of each partition decides. The sizes of kept
  * records are estimates. Returns false after reporting a failure. */
@@ -120,7 +100,7 @@ static bool restoration_find_needs(struct restoration *r, int64_t *ret_ms, int64
 {
     struct admin *admin = &r->ctl->admin;
     int64_t now_ms = loop_wall_ms(admin->loop), oldest_ms = now_ms, size = 0, largest = 0;
-    for (size_t i = 0; i < r->to.n_sources && r->to.sources[i].row != NULL; i++) {
+    for (size_t i = 0; i < r->to.n_sources; i++) {
         const struct log_source *source = &r->to.sources[i];
         bool is_first = i == 0 || source[-1].partition != source->partition;
         int64_t first_ms = 0;
@@ -154,109 +134,53 @@ static void restoration_note_limits(const struct restoration *r)
     }
 }
 
-/* Every node with a stray log gets a replica; others follow up to the default `replication`. */
-static struct create_topics_request_assignment *restoration_assign(const struct restoration *r,
-                                                                   int32_t n, int32_t replication)
+/* Returns the number of partitions of the new topic. */
+static int32_t restoration_count_partitions(const struct restoration *r)
 {
-    struct ctl *ctl = r->ctl;
-    const struct metadata_response *cluster = r->topics.metadata;
-    struct create_topics_request_assignment *all =
-        ctl_items(ctl, n, create_topics_request_assignment);
-    size_t next = 0;
-    for (int32_t p = 0; p < n; p++) {
-        size_t first = next;
-        while (next < r->n_rows && r->rows[next].log.partition == p) {
-            next++;
-        }
-        all[p].partition_index = p;
-        all[p].broker_ids = arena_zalloc_array(
-            &ctl->admin.arena, next - first + (size_t)cluster->n_brokers, sizeof(int32_t));
-        for (size_t i = first; i < next; i++) {
-            log_restore_add_replica(&all[p], INT32_MAX, r->rows[i].node);
-        }
-        if (first == next && !stray_row_is_hidden(r->rows)) {
-            ctl_note(ctl, "no running node has %s for %.*s-%d: it starts empty",
-                     restoration_is_series(r) ? "kept records" : "a stray log",
-                     TEXT_ARG(r->to.name), p);
-        }
-        replication = (int32_t)max_i64(replication, all[p].n_broker_ids);
-    }
-    for (int32_t p = 0; p < n; p++) {
-        for (int32_t i = 0; i < cluster->n_brokers; i++) {
-            log_restore_add_replica(&all[p], replication,
-                                    cluster->brokers[(p + i) % cluster->n_brokers].node_id);
-        }
-    }
-    return all;
-}
-
-/* The nodes are asked again, because the command may have restored other topics meanwhile. */
-static bool restoration_has_room(const struct restoration *r,
-                                 const struct create_topics_request_topic *topic)
-{
-    struct stray_rows held;
-    if (!stray_rows_read_all(r->ctl, &UUID_ZERO, false, &held)) {
-        return false;
-    }
-    int64_t *bytes =
-        arena_zalloc_array(&r->ctl->admin.arena, (size_t)topic->n_assignments, sizeof *bytes);
-    held.items = ctl_items(r->ctl, r->to.n_sources, stray_row);
-    held.n = 0;
-    for (size_t i = 0; i < r->to.n_sources; i++) {
-        const struct stray_row *row = r->to.sources[i].row;
-        if (row != NULL) {
-            bytes[row->log.partition] += row->log.size;
-            held.items[held.n++] = *row;
-        }
-    }
-    if (!log_restore_has_room(&r->to, &held, topic->assignments, bytes, topic->n_assignments)) {
-        restoration_offer_in_place(r);
-        return false;
-    }
-    return true;
-}
-
-static bool restoration_create(struct log_restore *restore)
-{
-    struct restoration *r = container_of(restore, struct restoration, to);
-    struct ctl *ctl = r->ctl;
-    int64_t ms = -1, bytes = -1;
-    if (!restore->has_gate && !restoration_find_needs(r, &ms, &bytes)) {
-        return false;
-    }
-    struct create_topics_request_config configs[] = {
-        { .name = text_of("cleanup.policy"), .value = text_of("delete") },
-        { .name = text_of("retention.bytes"),
-          .value = arena_printf(&ctl->admin.arena, "%" PRId64, bytes) },
-        { .name = text_of("retention.ms"),
-          .value = arena_printf(&ctl->admin.arena, "%" PRId64, ms) },
-        log_restore_order(restore),
-    };
     int64_t n = max_i64(r->rows[r->n_rows - 1].log.partition + INT64_C(1),
-                        args_number(&ctl->args, FLAG_PARTITIONS, 0));
+                        args_number(&r->ctl->args, FLAG_PARTITIONS, 0));
     const struct topic *live = topics_find(&r->topics, r->rows->log.topic);
     if (restoration_is_series(r) && live != NULL &&
         uuid_equal(&live->metadata->topic_id, &r->rows->log.topic_id)) {
         n = max_i64(n, live->metadata->n_partitions);
     }
-    struct create_topics_request_topic topic = { .name = r->to.name,
-                                                 .num_partitions = (int32_t)min_i64(n, INT32_MAX),
-                                                 .replication_factor = -1,
-                                                 .configs = configs,
-                                                 .n_configs = countof(configs) };
-    const struct create_topics_response_topic *made = restoration_request_topic(r, &topic, true);
-    if (made == NULL) {
+    return (int32_t)min_i64(n, INT32_MAX);
+}
+
+/* Every node with a stray log gets a replica. The nodes are asked for their room again, because the
+ * command may have restored other topics meanwhile. Returns false after reporting a failure. */
+static bool restoration_create(struct restoration *r)
+{
+    struct ctl *ctl = r->ctl;
+    int64_t ms = -1, bytes = -1;
+    if (!r->to.has_gate && !restoration_find_needs(r, &ms, &bytes)) {
         return false;
     }
-    topic.n_assignments = topic.num_partitions;
-    topic.assignments =
-        restoration_assign(r, topic.n_assignments, (int32_t)max_i64(made->replication_factor, 1));
-    topic.num_partitions = -1;
-    made = restoration_has_room(r, &topic)
-               ? restoration_request_topic(r, &topic, args_has(&ctl->args, FLAG_PLAN))
-               : NULL;
-    restore->id = made != NULL ? made->topic_id : UUID_ZERO;
-    return made != NULL;
+    const struct create_topics_request_config configs[] = {
+        { .name = text_of("cleanup.policy"), .value = text_of("delete") },
+        { .name = text_of("retention.bytes"),
+          .value = arena_printf(&ctl->admin.arena, "%" PRId64, bytes) },
+        { .name = text_of("retention.ms"),
+          .value = arena_printf(&ctl->admin.arena, "%" PRId64, ms) },
+    };
+    struct log_layout layout = { .n_partitions = restoration_count_partitions(r),
+                                 .replication = -1,
+                                 .hosts = r->rows,
+                                 .n_hosts = r->n_rows,
+                                 .configs = configs,
+                                 .n_configs = countof(configs) };
+    if (!stray_rows_read_all(ctl, &UUID_ZERO, false, &layout.held)) {
+        return false;
+    }
+    layout.held.items = ctl_items(ctl, r->to.n_sources, stray_row);
+    for (layout.held.n = 0; layout.held.n < r->to.n_sources; layout.held.n++) {
+        layout.held.items[layout.held.n] = *r->to.sources[layout.held.n].row;
+    }
+    enum log_creation result = log_restore_create(&r->to, &layout);
+    if (result == LOG_CREATION_NO_ROOM) {
+        restoration_offer_in_place(r);
+    }
+    return result == LOG_CREATION_DONE;
 }
 
 /* Opening the topic ends the holds, so the logs are compared first. A source that differs stays,
@@ -290,14 +214,16 @@ static bool restoration_compare(struct log_restore *restore)
 /* An interrupted run may have had sources for partitions that have none now. */
 static void restoration_list_sources(struct restoration *r)
 {
-    const struct topic *found = topics_find(&r->topics, r->to.name);
-    int32_t n_partitions = found != NULL ? found->metadata->n_partitions : 0;
+    int32_t n_partitions =
+        r->to.exists ? topics_find(&r->topics, r->to.name)->metadata->n_partitions : 0;
     size_t next = 0;
     r->to.sources = ctl_items(r->ctl, r->n_rows + (size_t)n_partitions, log_source);
     for (size_t i = 0; i < r->n_rows; i++) {
         if (restoration_is_series(r) || restoration_is_source(r, i)) {
             r->to.sources[r->to.n_sources++] =
-                (struct log_source){ .partition = r->rows[i].log.partition, .row = &r->rows[i] };
+                (struct log_source){ .partition = r->rows[i].log.partition,
+                                     .row = &r->rows[i],
+                                     .bytes = r->rows[i].log.size };
         }
     }
     for (int32_t p = 0; p < n_partitions; p++) {
@@ -416,15 +342,13 @@ static bool restoration_require(struct restoration *r)
 static bool restoration_run(struct restoration *r)
 {
     struct ctl *ctl = r->ctl;
-    r->to = (struct log_restore){
-        .ctl = ctl, .queue = r->queue, .create = restoration_create, .finish = restoration_compare
-    };
+    r->to = (struct log_restore){ .ctl = ctl, .queue = r->queue, .finish = restoration_compare };
     if (!topics_read_all(&ctl->admin, &r->topics) || !restoration_choose_name(r) ||
         !restoration_require(r)) {
         return false;
     }
     restoration_list_sources(r);
-    if (!log_restore_run(&r->to)) {
+    if ((!r->to.exists && !restoration_create(r)) || !log_restore_run(&r->to)) {
         return false;
     }
     if (r->to.has_gap && !args_has(&ctl->args, FLAG_FORCE) &&

@@ -1,4 +1,4 @@
-/* The stray logs of all nodes (commands/strays.c). */
+/* The stray logs of all nodes (strays.c). */
 #ifndef CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_STORAGE_STRAYS_H
 #define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_STORAGE_STRAYS_H
 
@@ -62,7 +62,7 @@ struct restore_queue {
     struct stray_row *first, *end;
     struct stray_row *next; /* the first log of the following restore */
 
-    /* Private to log_restore.c. */
+    /* Private to the files of log_restore.h. */
     struct stray_row *unbegun;   /* the current restore's first log until it begins; or NULL */
     uint64_t reserved_ns;        /* when the nodes were last asked to hold these logs; 0: never */
     struct planned_copy *copies; /* of the restores that --plan has passed */
