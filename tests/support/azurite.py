@@ -105,9 +105,6 @@ class AzuriteProxy(AzureServer):
         super().__exit__()
         self.azurite.kill()
 
-    def drain(self):
-        self.queue.submit(lambda: None).result()
-
     def answer_for_blobs(self, request):
         return self.queue.submit(self.forward, request).result()
 

@@ -9,6 +9,7 @@ import subprocess
 import groups
 import wire
 from broker import Skipped, wait_until
+from cluster import BUSY_MACHINE
 from disk import own_mounts
 from tiered import same
 
@@ -20,7 +21,8 @@ def start(case, ids=(1,), topic=PLAIN, **more):
     """Starts a cluster with the default grace period. It has a bucket only for a tiered topic."""
     if "remote.storage.enable" not in topic:
         more["chronik_remote"] = ""
-    return case.start(ids, topic, **{"chronik_remote_undelete_ms": 86400000, **more})
+    return case.start(ids, topic, **{**BUSY_MACHINE, "chronik_remote_undelete_ms": 86400000,
+                                     **more})
 
 
 def delete(cluster, topic="t"):

@@ -62,8 +62,8 @@ def wait_for_record(case, content):
     def is_listed():
         found = [key for key, data in objects(case, "").items()
                  if content in data and "/s-" in key]
-        written = [key for _, key in case.store.requests[:]
-                   if found and key.startswith(found[0].rpartition("/")[0])]
+        written = [key for kind, key in case.store.requests[:]
+                   if found and kind == "PUT" and key.startswith(found[0].rpartition("/")[0])]
         return found and any("/m-" in key for key in written[written.index(found[0]):])
     wait_until(is_listed, 20, "the bucket has the record")
 

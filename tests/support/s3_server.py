@@ -17,7 +17,7 @@ import threading
 import time
 import urllib.parse
 
-from broker import free_ports
+from broker import free_ports, wait_until
 from wire import crc32c
 
 ACCESS_KEY, SECRET_KEY = "AKIDTEST", "the/secret+of=a test"
@@ -83,9 +83,13 @@ class Listener(http.server.ThreadingHTTPServer):
         super().shutdown_request(request)
 
     def is_idle(self):
-        """No connection is open or waits to be accepted, so every request has been served."""
+        """Every request of a process that has ended is served: no connection waits to be accepted,
+        and none is readable, which such a connection is until its handler has finished."""
         with self.lock:
-            return not self.connections and not select.select([self], [], [], 0)[0]
+            sockets = select.poll()
+            for one in self, *self.connections:
+                sockets.register(one, select.POLLIN)
+            return not sockets.poll(0)
 
     def handle_error(self, *_):
         pass  # clients may disconnect at any time
@@ -139,7 +143,8 @@ class S3Server:
         return sum(1 for other, _ in self.requests if other == kind)
 
     def drain(self):
-        """Waits for the requests that are queued. This server queues none."""
+        """Waits for the requests of killed nodes, which may still change the objects."""
+        wait_until(self.listener.is_idle, 30, "the last requests are served")
 
     def locate(self, request):
         """Sets the request's bucket, key and kind."""
