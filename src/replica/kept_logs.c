@@ -264,8 +264,7 @@ int kept_trim_records(struct partition *p, int64_t offset)
     if (image_level(meta_image(p->replicas->meta)) < LEVEL_OF_HIDING) {
         return kept_delete_records(p, offset, "trimmed");
     }
-    bool is_hidden = !remote_start_ends_loss(p->remote, offset) &&
-                     hidden_hide(p, offset, kept_now_ms(p->replicas));
+    bool is_hidden = !remote_start_ends_loss(p->remote, offset) && hidden_trim(p, offset);
     return is_hidden ? 0 : partition_delete_records(p, offset);
 }
 

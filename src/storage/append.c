@@ -196,7 +196,7 @@ static void add_batch(struct log *log, const struct log_append *append, struct r
                 (segment_must_roll(segment, &log->config, b, last, now_ms) &&
                  (segment_is_full(segment, &log->config, b, last) ||
                   append_may_roll(log, segment, now_ms))) ||
-                (log->hidden.end >= log->end && log_hidden_ends_segment(log, segment, now_ms) &&
+                (log->hidden.end == log->end && log_hidden_ends_segment(log, segment, now_ms) &&
                  append_may_roll(log, segment, now_ms));
 
     if (roll || run->bytes.len + b->raw.len > journal_payload_max(log->store->journal)) {

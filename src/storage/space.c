@@ -173,8 +173,8 @@ static void space_measured(struct job *job)
     uint64_t left = space_left(store);
     bool low = left == 0;
     store->space.full_at = store->stats.append_bytes + left;
-    if (low || !list_empty(&store->writer.stuck)) {
-        removals_make_room(store);
+    if ((low || !list_empty(&store->writer.stuck)) && removals_make_room(store)) {
+        grace_expect_room(store);
     }
     if (store->state == STORE_OPEN && space_awaits_claims(store)) {
         checkpoint_request(store);

@@ -23,8 +23,8 @@ MUTANTS = {
     ),
     "hidden-deleted-without-a-release (H4)": (
         HIDING,
-        "  : hiding_restorable_start(p);",
-        "  : log_visible_start(p->log);",
+        "is_urgent ? hiding_released(h) : hiding_restorable_start(p);",
+        "is_urgent ? hiding_released(h) : log_visible_start(p->log);",
         "scripted", "a_trim_outlives_its_leader",
     ),
     "hidden-follower-awaits-its-leader (H4)": (
@@ -34,7 +34,7 @@ MUTANTS = {
         "scripted", "a_full_follower_frees_hidden_records",
     ),
     "hidden-space-counts-only-until-the-deletion (H4)": (
-        "src/storage/truncate/log_hidden.c",
+        "src/storage/strays/grace.c",
         "FREEING_S = 3",
         "FREEING_S = 0",
         "scripted", "a_full_leader_frees_hidden_records",
@@ -50,6 +50,42 @@ MUTANTS = {
         "if (now_ms < ends_ms || spares_hidden || hidden_is_held(p)) {",
         "if (spares_hidden || hidden_is_held(p)) {",
         "scripted", "a_lowered_retention_hides_records",
+    ),
+    "hidden-replicated-records-are-deleted-without-a-release (H6)": (
+        HIDING,
+        "return p->isr.n_followers > 0 && log_visible_start",
+        "return p->isr.n_followers > 9 && log_visible_start",
+        "scripted", "a_full_isolated_leader_keeps_hidden_records",
+    ),
+    "hidden-nearly-full-disk-keeps-files (H6)": (
+        "src/storage/truncate/log_ops.c",
+        "|| store_is_nearly_full(store) ||",
+        "||",
+        "scripted", "a_trim_frees_a_nearly_full_disk",
+    ),
+    "hidden-delayed-removals-refuse-appends (H4)": (
+        "src/storage/space.c",
+        "        grace_expect_room(store);",
+        "",
+        "scripted", "appends_await_the_removal_of_dropped_records",
+    ),
+    "hidden-end-rolls-each-batch-of-a-copy": (
+        "src/storage/append.c",
+        "log->hidden.end == log->end &&",
+        "log->hidden.end >= log->end &&",
+        "storage-retain_test", "a_copy_of_hidden_records_has_whole_segments",
+    ),
+    "hidden-trim-counts-as-a-remainder (H7)": (
+        "src/replica/hidden/hiding_plan.c",
+        "if (is_trimmed || kept_now_ms",
+        "if ((is_trimmed && start < 0) || kept_now_ms",
+        "scripted", "a_trim_after_a_lowering_is_undone",
+    ),
+    "hidden-segments-are-merged-with-visible-segments": (
+        "src/storage/compaction/cleaning.c",
+        "if (c->plan->base < c->hidden_end && next->end > c->hidden_end) {",
+        "if (c->hidden_end < 0) {",
+        "storage-clean_test", "hidden_segments_stay_apart",
     ),
     "hidden-plan-ignores-a-pending-deletion (H7)": (
         "src/replica/hidden/hiding_plan.c",

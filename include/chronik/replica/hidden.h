@@ -36,7 +36,8 @@ bool hidden_may_be_outdated(const struct partition *p);
 
 /* Sets `*ret_start` to the first hidden offset that the present retention would keep, or to the
  * visible start if there is none (rule H7). Returns 0; -EAGAIN while the leader needs the bucket's
- * manifest, so that the call has to be repeated; or -EPERM if this replica does not lead. */
+ * manifest or a deletion is under way, so that the call has to be repeated; or -EPERM if this
+ * replica does not lead. */
 int hidden_plan(struct partition *p, int64_t *ret_start);
 
 /* Lowers the visible start from `end` to `start`, or to the restorable start if that is higher.
@@ -88,6 +89,9 @@ bool hidden_make_room(struct replicas *r, const struct store *store,
  * `since_ms`. Returns false and does nothing if the records get no grace period, so that the caller
  * has to delete them (rule H6). */
 bool hidden_hide(struct partition *p, int64_t offset, int64_t since_ms);
+
+/* Like hidden_hide(), for an administrator's trim. */
+bool hidden_trim(struct partition *p, int64_t offset);
 
 /* Returns true while the leader waits for the metadata to change the visible start. */
 bool hidden_is_moving(const struct partition *p);

@@ -132,7 +132,7 @@ bool remote_start_ends_loss(const struct remote_partition *rp, int64_t offset);
  * if the call has to be repeated after a download. */
 bool remote_find_expired(struct remote_partition *rp, int64_t now_ms, int64_t *start);
 
-/* On a leader, returns the log start that its next change of the range will have; otherwise 0.
+/* On a leader, returns the log start after the deletions that it has decided; otherwise 0.
  * Accepts NULL. */
 int64_t remote_next_start(const struct remote_partition *rp);
 

@@ -110,10 +110,6 @@ static void list_offsets_answer(struct list_state *state, struct partition *p, i
                                 struct list_offsets_response_partition *out)
 {
     const struct image_remote *range = remote_range(p->remote);
-    if (timestamp != LATEST && hidden_may_be_outdated(p)) {
-        out->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-        return;
-    }
     switch (timestamp) {
     case LATEST:
         if (!partition_offsets_available(p, list_offsets_wants_committed(state))) {
@@ -200,6 +196,9 @@ static void list_offsets_handle_partition(struct list_state *state, struct text 
         error = request->replica_id == DEBUGGING_CONSUMER
                     ? partition_check_replica(p, in->current_leader_epoch)
                     : partition_check_leader(p, in->current_leader_epoch);
+    }
+    if (error == KAFKA_NONE && in->timestamp != LATEST && hidden_may_be_outdated(p)) {
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     out->error = (int16_t)error;
     if (error == KAFKA_NONE && state->request->header.api_version == 0) {

@@ -215,18 +215,24 @@ static bool hiding_disk_is_full(struct store *store)
     return store_is_full(store) || (space.total > 0 && space.available < space.reserved + slack);
 }
 
+/* Returns true if another replica could lead and show records that this leader has deleted. */
+static bool hiding_needs_release(const struct partition *p)
+{
+    return p->isr.n_followers > 0 && log_visible_start(p->log) > hiding_restorable_start(p);
+}
+
 /* Returns the log start that the replica may move to now. A full disk may keep the metadata from
- * changing. Only the leader shows records, so it needs no release for its own wish, unless an undo
- * is under way (rule H6). A follower on a full disk takes no response while its appends wait for
- * this very space, so it cannot wait for its leader's log start. The start of a remote range moves
- * later, when an undo may have begun, so tiered partitions take neither shortcut. */
+ * changing, so the only replica does not wait for its own wish, unless an undo is under way (rule
+ * H6). A follower on a full disk takes no response while its appends wait for this very space, so
+ * it cannot wait for its leader's log start. The start of a remote range moves later, when an undo
+ * may have begun, so tiered partitions take neither shortcut. */
 static int64_t hiding_deletable_end(const struct hiding *h)
 {
     struct partition *p = h->partition;
     bool is_urgent = remote_range(p->remote) == NULL && hiding_disk_is_full(h->store);
     if (p->role == PARTITION_LEADER) {
-        return is_urgent && h->move != HIDING_SHOWS ? hiding_released(h)
-                                                    : hiding_restorable_start(p);
+        is_urgent &= h->move != HIDING_SHOWS && !hiding_needs_release(p);
+        return is_urgent ? hiding_released(h) : hiding_restorable_start(p);
     }
     bool may_go_ahead = p->role == PARTITION_FOLLOWER && p->following.discard.op == NULL;
     return is_urgent && may_go_ahead ? min_i64(hiding_restorable_start(p), p->high_watermark) : 0;
@@ -350,7 +356,8 @@ void hidden_logs_release(struct replicas *r)
 bool hidden_hide(struct partition *p, int64_t offset, int64_t since_ms)
 {
     bool is_urgent = hiding_disk_is_full(log_store(p->log)) && !partition_needs_bucket(p);
-    if ((is_urgent || kept_records_ends_ms(p, 0, NULL) == 0) && !hidden_is_held(p)) {
+    if ((is_urgent || kept_records_ends_ms(p, 0, NULL) == 0) && !hidden_is_held(p) &&
+        !hiding_needs_release(p)) {
         return false;
     }
     offset = min_i64(offset, p->high_watermark); /* a new leader's may lag behind the bucket */
@@ -362,6 +369,15 @@ bool hidden_hide(struct partition *p, int64_t offset, int64_t since_ms)
         hiding_wake(h);
     }
     return true;
+}
+
+bool hidden_trim(struct partition *p, int64_t offset)
+{
+    bool is_hidden = hidden_hide(p, offset, kept_now_ms(p->replicas));
+    if (is_hidden && p->hiding != NULL && p->hiding->move_to == offset) {
+        p->hiding->trimmed_to = offset;
+    }
+    return is_hidden;
 }
 
 int hidden_show(struct partition *p, int64_t start, int64_t end)

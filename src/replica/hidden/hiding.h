@@ -21,6 +21,8 @@ struct hiding {
     int64_t release_to;     /* 0: no wish */
     struct stray_hold hold; /* `renewed_ms` is 0: no wish */
 
+    int64_t trimmed_to; /* the end of the last trim that this replica has led; or 0 */
+
     struct hidden_bytes counted; /* the log's part of its store's sum */
     /* While released segments are on the disk: since when the log has had this local start. */
     int64_t stuck_start;

@@ -51,7 +51,8 @@ bool hidden_find(struct partition *p, struct hidden_records *ret_records)
  * bucket, may have some of those records beside younger records, and so seem not to expire. */
 static bool hiding_shares_segment(struct partition *p, int64_t start)
 {
-    if (kept_now_ms(p->replicas) >= kept_lowering_ends_ms(p)) {
+    bool is_trimmed = p->hiding != NULL && p->hiding->trimmed_to == log_visible_start(p->log);
+    if (is_trimmed || kept_now_ms(p->replicas) >= kept_lowering_ends_ms(p)) {
         return false;
     }
     int64_t end = remote_segment_end(p->remote, start);

@@ -364,6 +364,7 @@ static void cleaner_list_files(struct cleaner *cleaner, uint32_t n)
 {
     struct cleaning *run = cleaner->run;
     const struct log *log = cleaner->log;
+    run->hidden_end = log_hidden_size(log) > 0 ? log_hidden_end(log) : 0;
     run->files = mem_zalloc_array(n, sizeof *run->files);
     cleaner->segments = mem_zalloc_array(n, sizeof(struct segment *));
     for (uint32_t i = 0; i < n; i++) {

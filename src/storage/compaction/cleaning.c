@@ -145,6 +145,9 @@ static bool may_extend(const struct cleaning *c, uint64_t bytes)
         return false;
     }
     const struct cleaned_file *next = &c->files[c->to];
+    if (c->plan->base < c->hidden_end && next->end > c->hidden_end) {
+        return false; /* the hidden records would become young, and could not free their space */
+    }
     bytes += c->plan->bytes;
     bool fits =
         bytes <= c->config.segment_bytes / 2 || bytes + next->bytes <= c->config.segment_bytes;

@@ -36,7 +36,8 @@ struct cleaning {
     uint64_t buffer_bytes;
     struct cleaned_file *files;
     size_t n_files;
-    int64_t dirty; /* the first offset not compacted yet */
+    int64_t dirty;      /* the first offset not compacted yet */
+    int64_t hidden_end; /* no group has segments from both sides of this offset */
     struct compaction compaction;
 
     /* out */

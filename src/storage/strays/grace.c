@@ -344,6 +344,12 @@ void grace_make_room(struct store *store, const struct disk_space *space)
     }
 }
 
+void grace_expect_room(struct store *store)
+{
+    enum { FREEING_S = 3 }; /* for the journal, the removal of the files and a measurement */
+    store->strays.grace.freeing_until_ns = loop_now_ns(store->loop) + FREEING_S * NS_PER_S;
+}
+
 bool grace_has_room_to_give(const struct store *store)
 {
     const struct grace *grace = &store->strays.grace;

@@ -28,7 +28,7 @@ struct grace {
     uint64_t n_evicted;         /* directories that were removed early */
     struct hidden_bytes hidden; /* of all logs */
     bool hidden_is_stuck;       /* the disk is full, and no hidden records are giving way */
-    uint64_t freeing_until_ns;  /* until then, deleted hidden records may still have their space */
+    uint64_t freeing_until_ns;  /* until then, deleted records may still have their space */
     uint64_t full_since_ns;     /* 0: the last measurement has found room */
 };
 
@@ -74,6 +74,9 @@ void grace_make_room(struct store *store, const struct disk_space *space);
 
 /* Updates `held_bytes`. */
 void grace_count_holds(struct store *store);
+
+/* Notes that files are being removed, so that appends wait for a moment instead of failing. */
+void grace_expect_room(struct store *store);
 
 /* Returns true if an append should wait for grace_make_room() instead of being refused. */
 bool grace_has_room_to_give(const struct store *store);

@@ -61,14 +61,13 @@ bool log_hidden_ends_segment(const struct log *log, const struct segment *last, 
 
 void store_count_hidden(struct store *store, struct hidden_bytes before, struct hidden_bytes after)
 {
-    enum { FREEING_S = 3 }; /* for the journal, the removal of the files and a measurement */
     struct grace *grace = &store->strays.grace;
     check(grace->hidden.all >= before.all && grace->hidden.unheld >= before.unheld);
     grace->hidden.all += after.all - before.all;
     grace->hidden.unheld += after.unheld - before.unheld;
     if (after.all != before.all && store_is_short_of_space(store)) {
         if (after.all < before.all) {
-            grace->freeing_until_ns = loop_now_ns(store->loop) + FREEING_S * NS_PER_S;
+            grace_expect_room(store);
         }
         grace->hidden_is_stuck &= after.unheld <= before.unheld;
         room_return(store, 0); /* the measurement releases records, or removes their files */

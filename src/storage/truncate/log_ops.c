@@ -238,14 +238,14 @@ static void start_deletion(struct log_op *op)
     log_op_start_job(op);
 }
 
-/* Segments are removed without a delay if remote storage has them, or if kept data would have to
- * give way for their space. */
+/* Segments are removed without a delay if remote storage has them, if the disk is nearly full, or
+ * if kept data would have to give way for their space. */
 static void finish_new_start(struct log_op *op)
 {
     struct log *log = op->log;
     struct store *store = log->store;
     bool has_producers = op->job.producers_files.len > 0 && !log_is_deleted(log);
-    bool is_urgent = log->first < op->offset ||
+    bool is_urgent = log->first < op->offset || store_is_nearly_full(store) ||
                      (store_is_short_of_space(store) && grace_has_room_to_give(store));
     while (op->n_removed < op->n_gone) {
         remove_segment(log, op->gone[op->n_removed++], is_urgent ? 0 : delay_ns(log));

@@ -13,13 +13,11 @@ static void hidden_trimmed(void *arg, const void *response)
     *(bool *)arg = in != NULL && in->topics->partitions->error == KAFKA_NONE;
 }
 
-/* Trims t0 to its end, and returns that offset at the moment of the response. */
-static int64_t step_trim(struct life *life, const struct node *leader)
+/* Trims t0, and returns the offset at the moment of the response. */
+static int64_t step_trim_to(struct life *life, const struct node *leader, int64_t offset)
 {
     bool *is_done = mem_zalloc(sizeof *is_done);
-    struct delete_records_request_partition partition = {
-        .offset = replica_on(leader, "t0")->high_watermark
-    };
+    struct delete_records_request_partition partition = { .offset = offset };
     struct delete_records_request_topic topic = { .name = text_of("t0"),
                                                   .partitions = &partition,
                                                   .n_partitions = 1 };
@@ -33,6 +31,11 @@ static int64_t step_trim(struct life *life, const struct node *leader)
     history_deleted(&life->history, 0, partition.offset);
     life->history.keys[0].delete_unsure = 0;
     return partition.offset;
+}
+
+static int64_t step_trim(struct life *life, const struct node *leader)
+{
+    return step_trim_to(life, leader, replica_on(leader, "t0")->high_watermark);
 }
 
 static void step_show(struct life *life, struct node *leader, int64_t end)
@@ -274,24 +277,47 @@ static void a_lowered_retention_hides_records(struct life *life)
     AWAIT(p->topic->config.log.retention_bytes < 0);
 }
 
-/* Hides more than a megabyte, and lets another program fill a replica's disk. Appends then wait for
- * the space of the hidden records, and none is refused. */
-static void step_fill_after_trim(struct life *life, enum partition_role role)
+/* H7. A deliberate lowering has hidden the oldest segments, and a wrong trim ends inside the next
+ * segment. */
+static void a_trim_after_a_lowering_is_undone(struct life *life)
 {
-    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
-    struct node *node = node_in_role(life, "t0", role);
+    struct partition *p = replica_on(life->nodes, "t0");
+    struct producer *producer = step_produce(life, -1);
+    AWAIT(log_size(p->log) >= 30000);
+    producer_finish(producer);
+    AWAIT(producer_is_done(producer));
+    history_delete(&life->history, 0, log_end(p->log));
+    operator_set(&life->client, 0, "t0", "retention.bytes", "15000");
+    AWAIT(log_visible_start(p->log) > 0);
+    int64_t expired = log_visible_start(p->log), start;
+    step_trim_to(life, life->nodes, expired + 1);
+    struct machine *was = machine_enter(&life->nodes->machine);
+    EXPECT(hidden_plan(p, &start) == 0 && start == expired);
+    machine_leave(was);
+    operator_set(&life->client, 0, "t0", "retention.bytes", "-1");
+    AWAIT(p->topic->config.log.retention_bytes < 0);
+}
+
+/* Writes more than a megabyte, until the node has it in segments. */
+static void step_write_much(struct life *life, const struct node *node)
+{
     const struct partition *p = replica_on(node, "t0");
-    struct store *store = log_store(p->log);
     life->plan.producers[0].bytes_max = 30000;
     struct producer *producer = step_produce(life, -1);
     AWAIT(log_size(p->log) >= MIB(1));
     producer_finish(producer);
     AWAIT(producer_is_done(producer));
-    int64_t end = step_trim(life, leader);
-    AWAIT(store->slabs.unwritten_bytes == 0);
-
+    AWAIT(log_store(p->log)->slabs.unwritten_bytes == 0);
     life->plan.producers[0].bytes_max = 300;
-    producer = step_produce(life, -1);
+}
+
+/* Another program fills the node's disk. Appends then wait for the space of the records below
+ * `end`, and none is refused. */
+static void step_fill_beside_appends(struct life *life, struct node *node, int64_t end)
+{
+    const struct partition *p = replica_on(node, "t0");
+    struct store *store = log_store(p->log);
+    struct producer *producer = step_produce(life, -1);
     step_fill_disk(node, room_kept(store) - 2000);
     AWAIT(store_is_full(store));
     for (uint64_t end_ns = world->now_ns + 5 * NS_PER_S; store_writable(store) != 0;) {
@@ -305,12 +331,66 @@ static void step_fill_after_trim(struct life *life, enum partition_role role)
 
 static void a_full_leader_frees_hidden_records(struct life *life)
 {
-    step_fill_after_trim(life, PARTITION_LEADER);
+    step_write_much(life, life->nodes);
+    step_fill_beside_appends(life, life->nodes, step_trim(life, life->nodes));
 }
 
 static void a_full_follower_frees_hidden_records(struct life *life)
 {
-    step_fill_after_trim(life, PARTITION_FOLLOWER);
+    struct node *follower = node_in_role(life, "t0", PARTITION_FOLLOWER);
+    step_write_much(life, follower);
+    int64_t end = step_trim(life, node_in_role(life, "t0", PARTITION_LEADER));
+    step_fill_beside_appends(life, follower, end);
+}
+
+/* The files of the dropped records still wait for file.delete.delay.ms when the disk fills. */
+static void appends_await_the_removal_of_dropped_records(struct life *life)
+{
+    const struct partition *p = replica_on(life->nodes, "t0");
+    step_write_much(life, life->nodes);
+    int64_t end = step_trim(life, life->nodes);
+    step_drop(life->nodes, end);
+    AWAIT(log_start_offset(p->log) == end && list_empty(&p->log->ops));
+    step_fill_beside_appends(life, life->nodes, end);
+}
+
+/* H6. The disk has a little room left, so it does not count as full. */
+static void a_trim_frees_a_nearly_full_disk(struct life *life)
+{
+    const struct drive *drive = &life->nodes->machine.drive;
+    struct store *store = log_store(replica_on(life->nodes, "t0")->log);
+    step_write_much(life, life->nodes);
+    step_fill_disk(life->nodes, room_kept(store) + KIB(600));
+    step_write(life, -1);
+    step_sleep(1100);
+    step_write(life, -1); /* the disk is measured */
+    AWAIT(store->space.check == NULL);
+    uint64_t room = drive_room(drive);
+    step_trim(life, life->nodes);
+    AWAIT_WITHIN(5000, drive_room(drive) >= room + KIB(600));
+    life->nodes->machine.drive.taken = 0;
+}
+
+/* H4 and H6. An isolated leader's disk fills while its lease lasts. If it deleted the hidden
+ * records by itself, it would lack them after its successor's undo. */
+static void a_full_isolated_leader_keeps_hidden_records(struct life *life)
+{
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(leader, "t0");
+    struct store *store = log_store(p->log);
+    step_write_much(life, leader);
+    step_trim(life, leader);
+    step_isolate(life, leader, true);
+    step_fill_disk(leader, room_kept(store) - 2000);
+    struct machine *was = machine_enter(&leader->machine);
+    room_return(store, 0); /* measures the disk */
+    machine_leave(was);
+    AWAIT(store_is_full(store));
+    EXPECT(replicas_may_delete(p->replicas));
+    AWAIT(!replicas_hold_lease(p->replicas));
+    EXPECT(log_start_offset(p->log) == 0);
+    leader->machine.drive.taken = 0;
+    step_isolate(life, leader, false);
 }
 
 const struct scenario HIDDEN_SCENARIOS[] = {
@@ -345,5 +425,19 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .n_nodes = 3,
       .topic_configs = "internal.segment.bytes=100000",
       .run = a_full_follower_frees_hidden_records },
+    { .name = "a_trim_after_a_lowering_is_undone",
+      .topic_configs = "internal.segment.bytes=4096",
+      .adjust = hidden_check_often,
+      .run = a_trim_after_a_lowering_is_undone },
+    { .name = "appends_await_the_removal_of_dropped_records",
+      .topic_configs = "internal.segment.bytes=100000 file.delete.delay.ms=60000",
+      .run = appends_await_the_removal_of_dropped_records },
+    { .name = "a_trim_frees_a_nearly_full_disk",
+      .topic_configs = "internal.segment.bytes=100000 file.delete.delay.ms=60000",
+      .run = a_trim_frees_a_nearly_full_disk },
+    { .name = "a_full_isolated_leader_keeps_hidden_records",
+      .n_nodes = 3,
+      .topic_configs = "internal.segment.bytes=100000",
+      .run = a_full_isolated_leader_keeps_hidden_records },
     { 0 },
 };

@@ -128,6 +128,18 @@ static void draw_empty_disks(struct draw *d)
     }
 }
 
+bool draw_disk_is_exhausted(const struct draw *d)
+{
+    for (unsigned i = 0; i < d->life->plan.n_nodes && d->mistake_end > 0; i++) {
+        const struct partition *p = replica_on(&d->life->nodes[i], DRAW_TOPIC);
+        if (p != NULL && store_is_full(log_store(p->log)) && log_hidden_size(p->log) == 0 &&
+            log_start_offset(p->log) >= d->mistake_end) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the mistake ------------------------------------------------------------------------------*/
 
 /* Returns the bytes of the values in [start, end). */
@@ -151,6 +163,14 @@ static int64_t draw_first_young(const struct draw *d, int64_t retention_ms)
         i++;
     }
     return i;
+}
+
+/* Returns true if compaction has put both offsets into one segment of the leader. */
+static bool draw_is_merged(const struct draw *d, int64_t start, int64_t young)
+{
+    const struct node *leader = node_in_role(d->life, DRAW_TOPIC, PARTITION_LEADER);
+    const struct log *log = leader != NULL ? replica_on(leader, DRAW_TOPIC)->log : NULL;
+    return log != NULL && log_start_freeing(log, log_size_below(log, start) + 1) > young;
 }
 
 static void draw_set_retention(struct draw *d, const char *value)
@@ -187,7 +207,9 @@ static int64_t draw_mistake(struct draw *d)
     excess_max *= d->has[DRAW_COMPACTED] ? 2 : 1;
     for (uint64_t end_ns = world->now_ns + 30 * NS_PER_S;; step_sleep(100)) {
         start = draw_list_start(d->life, &d->client);
-        if (start > 0 && draw_bytes(d, start, young) <= excess_max) {
+        if (start > 0 &&
+            (draw_bytes(d, start, young) <= excess_max ||
+             (d->has[DRAW_COMPACTED] && !by_size && draw_is_merged(d, start, young)))) {
             break;
         }
         EXPECT_AS(world->now_ns < end_ns, "that the lower retention takes effect");
@@ -197,7 +219,8 @@ static int64_t draw_mistake(struct draw *d)
         uint64_t overhead = DRAW_OVERHEAD_BYTES * (uint64_t)(max_i64(end - start, 0) + 10);
         EXPECT(draw_bytes(d, start, end) + overhead >= kept_bytes);
     } else if (d->expiry_ms > CLOCK_SKEW_MS) {
-        EXPECT(start <= draw_first_young(d, d->expiry_ms - CLOCK_SKEW_MS));
+        young = draw_first_young(d, d->expiry_ms - CLOCK_SKEW_MS);
+        EXPECT(start <= young || young == end); /* a fault may delay acknowledgements */
     }
     return start;
 }
@@ -212,12 +235,14 @@ static void draw_order(struct life *target, struct alter_mirrors_request request
     EXPECT(in != NULL && in->error == KAFKA_NONE);
 }
 
+/* After a power cut of its source, a mirror's fetch ends only with its timeout of 30 seconds. */
 static void draw_await_mirror(struct draw *d, struct life *target, int64_t start)
 {
+    uint64_t limit_ms = d->has[DRAW_POWER_CUT] ? 60000 : 30000;
     int64_t end = watch_committed_end(d->life->watch, DRAW_TOPIC, 0);
     const struct partition *p;
-    AWAIT_WITHIN(30000, (p = replica_on(target->nodes, DRAW_TOPIC)) != NULL &&
-                            p->high_watermark >= end && log_visible_start(p->log) >= start);
+    AWAIT_WITHIN(limit_ms, (p = replica_on(target->nodes, DRAW_TOPIC)) != NULL &&
+                               p->high_watermark >= end && log_visible_start(p->log) >= start);
 }
 
 /* Starts a single node that mirrors the topic. */
@@ -310,8 +335,10 @@ static int64_t draw_follow_manual(struct draw *d)
         /* Rule H7 cannot judge the last part of a segment after the older records were released. */
         bool may_release = d->has[DRAW_SHORT] || d->has[DRAW_FULL_BEFORE] ||
                            d->has[DRAW_FULL_AFTER] || d->has[DRAW_BRIEF_GRACE];
-        bool is_remainder =
-            may_release && start > 0 && draw_bytes(d, start, before) <= DRAW_SLACK_BYTES;
+        /* The size of a tiered partition is an estimate, which changes with each upload. */
+        bool is_estimated = d->has[DRAW_TIERED] && d->has[DRAW_RETENTION_BYTES];
+        bool is_remainder = (may_release || is_estimated) && start > 0 &&
+                            draw_bytes(d, start, before) <= DRAW_SLACK_BYTES;
         EXPECT_AS(start < 0 || start >= before || is_remainder,
                   "that the wrong retention prevents the undo");
     }
@@ -330,6 +357,15 @@ static int64_t draw_follow_manual(struct draw *d)
     return start;
 }
 
+/* After the grace period an expiry deletes at once, and as in Kafka, a
+ * new leader may not have learned of that deletion. */
+static void draw_read_undone(struct draw *d, int64_t start)
+{
+    int64_t found = writes_read(d, d->life, &d->client);
+    bool may_return = d->has[DRAW_BRIEF_GRACE] && !d->has[DRAW_TRIM] && d->fault_ns > 0;
+    EXPECT(found == start || (may_return && found < start));
+}
+
 /* ---- the life ---------------------------------------------------------------------------------*/
 
 static void draw_prepare(struct draw *d)
@@ -343,6 +379,10 @@ static void draw_prepare(struct draw *d)
         topic_maker_new(&d->client, DRAW_OTHERS, 3, 3, life->plan.topic_configs);
     AWAIT(topic_maker_is_done(topic) && topic_maker_is_done(others));
     writes_begin(d);
+    const struct node *leader;
+    AWAIT(!d->has[DRAW_TIERED] ||
+          ((leader = node_in_role(life, DRAW_TOPIC, PARTITION_LEADER)) != NULL &&
+           remote_range(replica_on(leader, DRAW_TOPIC)->remote) != NULL));
 }
 
 /* Returns how many bytes a disk lacks for the margin. */
@@ -409,21 +449,20 @@ static void draw_script(struct life *life)
     uint64_t metadata_bytes = draw_metadata_bytes(d), lacking = draw_level_disks(d);
     mishap_draw(d);
     uint64_t mistake_ns = world->now_ns;
-    int64_t start = draw_mistake(d);
+    int64_t start = d->mistake_end = draw_mistake(d);
     draw_linger(d, target, start);
 
     if (chance(75)) {
-        int64_t hidden_end = start;
         start = draw_follow_manual(d);
         lacking += max_u64(draw_metadata_bytes(d), metadata_bytes) - metadata_bytes;
-        draw_judge_missing(d, start, hidden_end, mistake_ns, lacking + GROWTH_BYTES);
+        draw_judge_missing(d, start, d->mistake_end, mistake_ns, lacking + GROWTH_BYTES);
         mishap_draw(d);
-        EXPECT(writes_read(d, life, &d->client) == start);
+        draw_read_undone(d, start);
         step_sleep(d->has[DRAW_BRIEF_GRACE] ? (uint64_t)d->grace_ms * 3 / 2 + 1000 : 0);
         draw_empty_disks(d);
         mishaps_end(d);
         writes_finish(d);
-        EXPECT(writes_read(d, life, &d->client) == start);
+        draw_read_undone(d, start);
         if (target != NULL) {
             draw_recopy(d, target, start);
         }

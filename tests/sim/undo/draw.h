@@ -79,6 +79,7 @@ struct draw {
     char grace_setting[60];
     int64_t expiry_ms;    /* the retention.ms that takes effect with the mistake */
     unsigned fault_rate;  /* percent of the steps during which a fault begins */
+    int64_t mistake_end;  /* the earliest offset after the mistake; 0 before it */
     bool has_left_hidden; /* the last undo has asked for a higher retention, and a repetition */
 
     struct node *absent; /* stays down until the end of the undo; may be NULL */
@@ -88,6 +89,10 @@ struct draw {
 
 /* Runs the draw in a process of its own (draw.c). */
 void draw_run(uint64_t seed, bool is_traced, struct draw_result *ret_result);
+
+/* Returns true if a disk is full although it has deleted all records that the mistake removed. That
+ * disk would refuse writes without hidden records too. */
+bool draw_disk_is_exhausted(const struct draw *d);
 
 /* ---- requests.c: each function returns when the request has succeeded -------------------------*/
 

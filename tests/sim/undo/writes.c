@@ -66,7 +66,8 @@ static void writer_retry(struct draw_writer *w, int16_t error)
                       (d->fault_ns == 0 && w->id >= 0 && error == KAFKA_NOT_ENOUGH_REPLICAS);
     if ((!kafka_error_retriable((enum kafka_error)error) &&
          error != KAFKA_CONCURRENT_TRANSACTIONS) ||
-        (is_refusal && writer_is_other(w) && w->all->protects_others)) {
+        (is_refusal && writer_is_other(w) && w->all->protects_others &&
+         !draw_disk_is_exhausted(d))) {
         world_fail("refused: a writer of %s-%d gets %s", w->topic, w->partition, name);
     }
     if (error == KAFKA_NOT_COORDINATOR || error == KAFKA_REQUEST_TIMED_OUT) {
@@ -133,6 +134,15 @@ static void writer_produced(void *arg, const void *response)
 {
     struct draw_writer *w = arg;
     const struct produce_response *in = response;
+    /* A replica that was created after the deletion of a transaction's batches does not know their
+     * sequence numbers. As with Kafka, the producer then has to abort. */
+    if (in != NULL && in->topics->partitions->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
+        w->n_txn > 0 && w->all->draw->has[DRAW_MOVE]) {
+        w->n_records = w->n_batches_left = 0;
+        w->commits = false;
+        writer_pause(w);
+        return;
+    }
     if (in == NULL || in->topics->partitions->error != KAFKA_NONE) {
         writer_retry(w, in != NULL ? in->topics->partitions->error : KAFKA_REQUEST_TIMED_OUT);
         return;

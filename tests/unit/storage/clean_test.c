@@ -191,6 +191,21 @@ static void the_last_record_of_each_key_stays(void **state)
     fixture_close(fx);
 }
 
+/* In one segment with visible records, the hidden records could not give up their space. */
+static void hidden_segments_stay_apart(void **state)
+{
+    struct fixture *fx = *state;
+    const uint8_t value[100] = { 0 };
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    fixture_open(fx);
+    put(fx, fx->log, KEYS, bytes_of(value, sizeof value), 0); /* no update has this key */
+    fill(fx, UPDATES);
+    log_hide(fx->log, log_start_freeing(fx->log, SMALL.segment_bytes), INT32_MAX);
+    compact_all(fx);
+    assert_true(log_hidden_size(fx->log) > 0);
+    fixture_close(fx);
+}
+
 /* One key, many segments: those that became one and are not the last end with an empty batch. */
 static void batches_without_records_are_passed_over(void **state)
 {
@@ -647,6 +662,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(the_last_record_of_each_key_stays),
+        BOTH_BACKENDS(hidden_segments_stay_apart),
         BOTH_BACKENDS(batches_without_records_are_passed_over),
         BOTH_BACKENDS(times_lead_to_what_is_left),
         BOTH_BACKENDS(that_a_tombstone_has_gone_is_known_for_ever),

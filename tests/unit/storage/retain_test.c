@@ -103,6 +103,24 @@ static void young_hidden_records_delay_no_expiry(void **state)
     fixture_close(fx);
 }
 
+/* A replica that catches up already knows the end of the hidden records. */
+static void a_copy_of_hidden_records_has_whole_segments(void **state)
+{
+    struct fixture *fx = *state;
+    struct log_config config = SMALL;
+    config.segment_bytes = 1 << 20;
+    config.retention_bytes = 0;
+    fixture_open(fx);
+    log_configure(fx->log, &config);
+    log_hide(fx->log, 400, INT32_MAX);
+    for (unsigned i = 0; i < 100; i++) {
+        assert_int_equal(fixture_append(fx, fx->log, i * 5, 5, 20), 0);
+    }
+    fixture_run_durable(fx, fx->log);
+    assert_int_equal(log_start_freeing(fx->log, 1), 400); /* the end of the first segment */
+    fixture_close(fx);
+}
+
 static void a_follower_deletes_nothing_by_itself(void **state)
 {
     struct fixture *fx = *state;
@@ -307,6 +325,7 @@ int main(void)
         BOTH_BACKENDS(old_segments_go),
         BOTH_BACKENDS(a_log_that_is_too_large_loses_its_oldest_segments),
         BOTH_BACKENDS(young_hidden_records_delay_no_expiry),
+        BOTH_BACKENDS(a_copy_of_hidden_records_has_whole_segments),
         BOTH_BACKENDS(a_follower_deletes_nothing_by_itself),
         BOTH_BACKENDS(what_time_it_was_is_known_at_the_next_start),
         BOTH_BACKENDS(data_ages_by_the_time_that_has_really_passed),

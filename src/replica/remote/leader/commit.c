@@ -564,7 +564,8 @@ bool remote_find_expired(struct remote_partition *rp, int64_t now_ms, int64_t *s
 
 int64_t remote_next_start(const struct remote_partition *rp)
 {
-    return remote_range(rp) != NULL && rp->leader != NULL ? commit_start(rp->leader) : 0;
+    const struct remote_leader *leader = remote_range(rp) != NULL ? rp->leader : NULL;
+    return leader != NULL ? max_i64(commit_start(leader), leader->wanted_start) : 0;
 }
 
 int64_t remote_segment_end(struct remote_partition *rp, int64_t offset)
