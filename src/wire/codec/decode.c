@@ -322,6 +322,10 @@ static bool get_struct(struct decoder *d, const struct wire_struct *s, void *out
             return false;
         }
     }
+    if (d->flexible && d->at < d->end && *d->at == 0) { /* most structs have no tags */
+        d->at++;
+        return true;
+    }
     return !d->flexible || get_tags(d, s, out);
 }
 

@@ -263,18 +263,22 @@ static ALWAYS_INLINE void encode_put_field(struct encoder *e, const struct wire_
 /* Encodes the tagged fields that differ from their defaults. */
 static NOINLINE void put_tags(struct encoder *e, const struct wire_struct *s, const void *in)
 {
-    unsigned n = 0;
-    for (unsigned i = s->n_untagged; i < s->n_fields; i++) {
-        n += tag_is_sent(s, &s->fields[i], e->version, in);
+    const struct wire_field *tagged = s->fields + s->n_untagged;
+    uint64_t sent = 0;
+    unsigned n = 0, n_tagged = s->n_fields - s->n_untagged;
+    check(n_tagged <= 64);
+    for (unsigned i = 0; i < n_tagged; i++) {
+        if (tag_is_sent(s, &tagged[i], e->version, in)) {
+            sent |= UINT64_C(1) << i;
+            n++;
+        }
     }
     encode_put_varint(e, n);
-    for (unsigned i = s->n_untagged; i < s->n_fields && n > 0; i++) {
-        const struct wire_field *f = &s->fields[i];
-        if (tag_is_sent(s, f, e->version, in)) {
-            encode_put_varint(e, (uint64_t)f->tag);
-            encode_put_varint(e, size_field(f, e->version, in));
-            encode_put_field(e, f, in);
-        }
+    for (; sent != 0; sent &= sent - 1) {
+        const struct wire_field *f = &tagged[__builtin_ctzll(sent)];
+        encode_put_varint(e, (uint64_t)f->tag);
+        encode_put_varint(e, size_field(f, e->version, in));
+        encode_put_field(e, f, in);
     }
 }
 
@@ -287,7 +291,9 @@ static void put_struct(struct encoder *e, const struct wire_struct *s, const voi
             encode_put_field(e, f, in);
         }
     }
-    if (e->flexible) {
+    if (e->flexible && s->n_fields == s->n_untagged) {
+        encode_put_varint(e, 0);
+    } else if (e->flexible) {
         put_tags(e, s, in);
     }
 }

@@ -87,10 +87,21 @@ void wire_defaults(const struct wire_struct *s, void *out)
     memcpy(out, s->defaults, s->size);
 }
 
+/* A constant size lets the compiler replace the call by one comparison. */
+static ALWAYS_INLINE bool number_is_default(const struct wire_struct *s, const struct wire_field *f,
+                                            const void *in)
+{
+    const void *at = (const uint8_t *)in + f->offset;
+    const void *fallback = (const uint8_t *)s->defaults + f->offset;
+    return (f->kind == WIRE_INT32   ? memcmp(at, fallback, sizeof(int32_t))
+            : f->kind == WIRE_INT64 ? memcmp(at, fallback, sizeof(int64_t))
+                                    : memcmp(at, fallback, kind_c_size[f->kind])) == 0;
+}
+
 static bool struct_is_default(const struct wire_struct *s, const void *in)
 {
-    for (unsigned i = 0; i < s->n_fields; i++) {
-        if (!field_is_default(s, &s->fields[i], in)) {
+    for (const struct wire_field *f = s->fields; f < s->fields + s->n_fields; f++) {
+        if (!(f->kind < WIRE_STRING ? number_is_default(s, f, in) : field_is_default(s, f, in))) {
             return false;
         }
     }
@@ -118,7 +129,7 @@ bool field_is_default(const struct wire_struct *s, const struct wire_field *f, c
     case WIRE_STRUCT:
         return field_is_pointer(f) ? load_pointer(at) == NULL : struct_is_default(f->of, at);
     default:
-        return memcmp(at, fallback, kind_c_size[f->kind]) == 0;
+        return number_is_default(s, f, in);
     }
 }
 
