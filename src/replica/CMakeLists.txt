@@ -29,6 +29,7 @@ chronik_layer(replica
     follow/feed.c
     follow/feed_compare.c
     follow/feed_entries.c
+    follow/feed_frame.c
     follow/feed_receive.c
     follow/feed_send.c
     follow/feed_throttle.c

@@ -183,6 +183,17 @@ static void move_high_watermark(struct partition *p)
     warn_of_hanging_transaction(p);
 }
 
+/* The low watermark follows the log start as far as the in-sync set has followed it. */
+static void move_low_watermark(struct partition *p)
+{
+    int64_t start = log_start_offset(p->log);
+    start = start > p->low_watermark ? min_i64(start, isr_log_start(p)) : start;
+    if (start > p->low_watermark) {
+        p->low_watermark = start;
+        notify_watches(p);
+    }
+}
+
 /* The epoch begins at the log's end, once no truncation, restore or restart can move that. */
 static void begin_epoch(struct partition *p)
 {
@@ -232,11 +243,7 @@ static void partition_advance(struct loop_task *task)
     }
     move_high_watermark(p);
     if (p->role == PARTITION_LEADER) {
-        int64_t start = isr_log_start(p);
-        if (start > p->low_watermark && log_start_offset(p->log) > p->low_watermark) {
-            p->low_watermark = min_i64(start, log_start_offset(p->log));
-            notify_watches(p);
-        }
+        move_low_watermark(p);
         acknowledge(&p->durable_waits, log_durable_end(p->log));
         acknowledge(&p->committed_waits, p->high_watermark);
         if (!list_empty(&p->committed_waits) && isr_is_blocked(p)) {

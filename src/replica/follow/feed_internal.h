@@ -2,6 +2,7 @@
 #ifndef CHRONIK_SRC_REPLICA_FOLLOW_FEED_INTERNAL_H
 #define CHRONIK_SRC_REPLICA_FOLLOW_FEED_INTERNAL_H
 
+#include "feed_frame.h"
 #include "feed_window.h"
 
 #include <chronik/io/timer.h>
@@ -139,13 +140,16 @@ void feed_forget_chunks(struct feed_entry *entry);
 /* A frame that is being built. */
 struct feed_writer {
     struct feed *feed;
-    struct arena arena;
-    struct fetch_response reply;
-    struct fetch_response_topic *topics;
-    size_t cap, bytes;
+    struct records_frame frame;
+    bool has_last; /* a partition has been put, and is not encoded yet */
+    struct uuid last_topic_id;
+    struct fetch_response_partition last;
+    struct chain last_records;
+    size_t bytes;           /* of records */
     size_t throttled_bytes; /* the bytes that count against the follower's throttle */
 };
 
+/* Adds a response, which the caller may fill in until the next call. */
 struct fetch_response_partition *feed_put(struct feed_writer *w, struct feed_entry *entry,
                                           enum kafka_error error);
 void feed_put_state(const struct partition *p, struct feed_entry *entry,

@@ -1,29 +1,30 @@
 /* A feed's responses: appended batches are read from memory in the same turn, and framed. */
 #include "feed_internal.h"
 
-#include <chronik/wire/api.h>
-#include <chronik/wire/codec.h>
 #include <errno.h>
 
 /* ---- frames -----------------------------------------------------------------------------------*/
 
+static void feed_encode_last(struct feed_writer *w)
+{
+    if (w->has_last) {
+        records_frame_add(&w->frame, &w->last_topic_id, &w->last);
+    }
+}
+
 struct fetch_response_partition *feed_put(struct feed_writer *w, struct feed_entry *entry,
                                           enum kafka_error error)
 {
-    size_t n = (size_t)w->reply.n_topics;
-    w->topics = mem_grow(w->topics, &w->cap, n + 1, sizeof *w->topics);
-    struct fetch_response_partition *out = arena_alloc(&w->arena, sizeof *out);
+    struct fetch_response_partition *out = &w->last;
+    feed_encode_last(w);
+    w->has_last = true;
+    w->last_topic_id = entry->topic_id;
     *out = fetch_response_partition_default;
     out->partition_index = entry->index;
     out->error = (int16_t)error;
     out->high_watermark = out->last_stable_offset = -1;
     out->n_aborted_transactions = -1;
-    out->records.chain = arena_zalloc(&w->arena, sizeof *out->records.chain);
-    w->topics[n] = fetch_response_topic_default;
-    w->topics[n].topic_id = entry->topic_id;
-    w->topics[n].partitions = out;
-    w->topics[n].n_partitions = 1;
-    w->reply.n_topics++;
+    out->records.chain = &w->last_records;
     return out;
 }
 
@@ -77,28 +78,18 @@ void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_err
     }
 }
 
-static void writer_init(struct feed_writer *w, struct feed *feed)
-{
-    *w = (struct feed_writer){ .feed = feed, .reply = fetch_response_default };
-    arena_init(&w->arena, 0);
-}
-
-/* Sends what was put into the frame, if anything. */
+/* Sends what was put into the frame, if anything, and begins the next frame. */
 static void feed_flush(struct feed_writer *w)
 {
     struct feed *feed = w->feed;
-    struct chain frame = { 0 };
-    uint8_t kind = FEED_RECORDS;
-    if (w->reply.n_topics > 0) {
-        w->reply.session_id = feed->n_fetches;
-        w->reply.throttle_ms = w->throttled_bytes > 0 ? (int32_t)w->throttled_bytes : -1;
-        w->reply.topics = w->topics;
-        chain_put(&frame, &kind, 1);
-        wire_encode(wire_fetch.response, FEED_VERSION, true, &w->reply, &frame);
+    if (w->has_last) {
+        struct chain frame = { 0 };
+        feed_encode_last(w);
+        records_frame_end(&w->frame, w->throttled_bytes > 0 ? (int32_t)w->throttled_bytes : -1,
+                          feed->n_fetches, &frame);
         feed->transport->send(feed->link, &frame);
+        *w = (struct feed_writer){ .feed = feed };
     }
-    free(w->topics);
-    arena_release(&w->arena);
 }
 
 /* ---- reading ----------------------------------------------------------------------------------*/
@@ -263,14 +254,12 @@ static void feed_serve(struct feed_writer *w, struct feed_entry *entry)
 void feed_run(struct loop_task *task)
 {
     struct feed *feed = container_of(task, struct feed, run);
-    struct feed_writer w;
-    writer_init(&w, feed);
+    struct feed_writer w = { .feed = feed };
     while (!list_empty(&feed->dirty) &&
            feed->transport->queued(feed->link) < feed->replicas->feed_bytes) {
         feed_serve(&w, container_of(list_first(&feed->dirty), struct feed_entry, dirty));
         if (w.bytes >= feed->frame_bytes) {
             feed_flush(&w);
-            writer_init(&w, feed);
         }
     }
     feed_flush(&w);
@@ -279,9 +268,8 @@ void feed_run(struct loop_task *task)
 void feed_announce(struct timer *timer)
 {
     struct feed *feed = container_of(timer, struct feed, announce);
-    struct feed_writer w;
+    struct feed_writer w = { .feed = feed };
     struct list *it;
-    writer_init(&w, feed);
     for (size_t n = feed_partitions_max(feed->replicas);
          n > 0 && (it = list_pop_front(&feed->moved)) != NULL; n--) {
         struct feed_entry *entry = container_of(it, struct feed_entry, moved);

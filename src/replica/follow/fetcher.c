@@ -233,6 +233,7 @@ static void fetcher_send_progress(struct fetcher *fetcher)
 {
     struct replica_progress_request request = replica_progress_request_default;
     size_t n = fetcher_count(&fetcher->progress, SIZE_MAX);
+    const struct topic_replicas *previous = NULL;
     struct list *it;
 
     if (n == 0) {
@@ -255,16 +256,18 @@ static void fetcher_send_progress(struct fetcher *fetcher)
             .recalled = p->following.reported_recalled,
             .suspect = p->remote != NULL ? remote_take_suspect(p->remote) : 0,
         };
-        topics[i] = (struct replica_progress_request_topic){
-            .topic_id = p->topic->id,
-            .partitions = &partitions[i],
-            .n_partitions = 1,
-        };
+        if (p->topic != previous) {
+            topics[request.n_topics++] = (struct replica_progress_request_topic){
+                .topic_id = p->topic->id,
+                .partitions = &partitions[i],
+            };
+        }
+        topics[request.n_topics - 1].n_partitions++;
+        previous = p->topic;
     }
     request.broker_epoch = broker_epoch(fetcher->replicas);
     request.throttle_rate = (int64_t)fetcher->replicas->throttles.received.rate;
     request.topics = topics;
-    request.n_topics = (int32_t)n;
     fetcher_send(fetcher, FEED_PROGRESS, replica_replica_progress.request, 0, &request);
     free(topics);
     free(partitions);

@@ -3,6 +3,7 @@ add_library(replica_fixture STATIC replica_fixture.c)
 target_link_libraries(replica_fixture PUBLIC chronik_replica test_leap test_cases)
 chronik_test(replica/trusted_clock_test USES chronik_replica)
 chronik_test(replica/sequence_rule_test USES chronik_replica)
+chronik_test(replica/feed_frame_test USES chronik_replica)
 chronik_test(replica/node_state_test USES chronik_replica)
 chronik_test(replica/producer_pool_test USES replica_fixture)
 foreach(test diverge feed fetch follow hidden isr log_dirs owner produce reconcile refetch

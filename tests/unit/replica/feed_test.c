@@ -42,13 +42,16 @@ static void take_frame(void *link, struct chain *frame)
                          .result,
                      WIRE_OK);
     for (int32_t t = 0; t < in.n_topics; t++) {
-        assert_true(n_answers < ANSWERS);
-        if (is_news(&in.topics[t].partitions[0]) && !news_count) {
-            continue;
+        for (int32_t i = 0; i < in.topics[t].n_partitions; i++) {
+            const struct fetch_response_partition *answer = &in.topics[t].partitions[i];
+            assert_true(n_answers < ANSWERS);
+            if (is_news(answer) && !news_count) {
+                continue;
+            }
+            answers[n_answers].partition = *answer;
+            answers[n_answers].number = in.session_id;
+            answers[n_answers++].bytes = answer->records.view.len;
         }
-        answers[n_answers].partition = in.topics[t].partitions[0];
-        answers[n_answers].number = in.session_id;
-        answers[n_answers++].bytes = in.topics[t].partitions[0].records.view.len;
     }
     chain_release(frame);
     arena_release(&arena);
