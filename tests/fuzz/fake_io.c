@@ -3,6 +3,7 @@
 
 #include <chronik/base/random.h>
 #include <chronik/io/dial.h>
+#include <chronik/io/offload.h>
 #include <chronik/io/tls.h>
 #include <errno.h>
 #include <stdio.h>
@@ -246,6 +247,33 @@ void stream_reset(struct stream *stream)
 void stream_close_after_flush(struct stream *stream)
 {
     stream->flushing = true;
+}
+
+/* A link pauses and starts jobs only for frames from network threads, and there are none here. */
+
+void stream_pause(struct stream *stream)
+{
+    (void)stream;
+    abort();
+}
+
+void stream_resume(struct stream *stream)
+{
+    (void)stream;
+    abort();
+}
+
+bool offload_is_due(struct loop *loop, const void *client, size_t bytes)
+{
+    (void)loop, (void)client, (void)bytes;
+    return false;
+}
+
+void offload_start(struct loop *loop, struct job *job, void (*run)(struct job *job),
+                   void (*done)(struct job *job))
+{
+    (void)loop, (void)job, (void)run, (void)done;
+    abort();
 }
 
 /* ---- TLS --------------------------------------------------------------------------------------*/
