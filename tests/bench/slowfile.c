@@ -1,10 +1,11 @@
 /* slowfile: a file in memory that responds like a cloud volume, for comparison/volume.py.
  *
- *   slowfile FUSE_FD BYTES LATENCY_US IOPS BYTES_PER_SECOND
+ *   slowfile FUSE_FD BYTES
  *
- * The file is the root of a FUSE mount. The caller mounts FUSE_FD and then closes the standard
- * input; the program ends when the mount is gone. Reads and writes share one queue and two token
- * buckets, and their latencies overlap. A completed write is durable, so a flush costs nothing. */
+ * The file is the root of a FUSE mount. The caller mounts FUSE_FD and then writes the line
+ * "LATENCY_US IOPS BYTES_PER_SECOND" to the standard input. Each further line changes these limits.
+ * The program ends when the mount is gone. Reads and writes share one queue and two token buckets,
+ * and their latencies overlap. A completed write is durable, so a flush costs nothing. */
 #include "client.h"
 
 #include <errno.h>
@@ -125,32 +126,48 @@ static uint64_t slowfile_complete(struct slowfile *f)
     return UINT64_MAX;
 }
 
+/* Returns false at the end of the standard input. */
+static bool slowfile_read_limits(struct slowfile *f)
+{
+    char line[100], *at = line;
+    if (fgets(line, sizeof line, stdin) == NULL) {
+        return false;
+    }
+    f->latency_ns = strtoull(at, &at, 10) * 1000;
+    f->iops = strtoull(at, &at, 10);
+    f->bytes_per_second = strtoull(at, &at, 10);
+    check(f->iops > 0 && f->bytes_per_second > 0);
+    return true;
+}
+
 int main(int argc, char **argv)
 {
     static struct slowfile f;
     static uint64_t request[(TRANSFER_MAX + PAGE_BYTES) / sizeof(uint64_t)];
-    if (argc != 6) {
-        fail("usage: slowfile FUSE_FD BYTES LATENCY_US IOPS BYTES_PER_SECOND");
+    if (argc != 3) {
+        fail("usage: slowfile FUSE_FD BYTES");
     }
     f.fd = (int)strtol(argv[1], NULL, 10);
     f.len = strtoull(argv[2], NULL, 10);
-    f.latency_ns = strtoull(argv[3], NULL, 10) * 1000;
-    f.iops = strtoull(argv[4], NULL, 10);
-    f.bytes_per_second = strtoull(argv[5], NULL, 10);
     f.data = mmap(NULL, f.len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    check(f.data != MAP_FAILED && f.iops > 0 && f.bytes_per_second > 0);
+    check(f.data != MAP_FAILED);
     madvise(f.data, f.len, MADV_HUGEPAGE);
     for (uint64_t at = 0; at < f.len; at += PAGE_BYTES) {
         f.data[at] = 0; /* A later page fault would add to a write's latency. */
     }
     prctl(PR_SET_TIMERSLACK, 1UL);
-    check(getchar() == EOF);
+    setvbuf(stdin, NULL, _IONBF, 0); /* A buffer would hide lines from the poll. */
+    check(slowfile_read_limits(&f));
+    struct pollfd inputs[] = { { .fd = f.fd, .events = POLLIN },
+                               { .fd = STDIN_FILENO, .events = POLLIN } };
     for (;;) {
         struct timespec timeout = { .tv_nsec =
                                         (long)min_u64(slowfile_complete(&f), SECOND_NS - 1) };
-        struct pollfd readable = { .fd = f.fd, .events = POLLIN };
-        if (ppoll(&readable, 1, &timeout, NULL) <= 0) {
+        if (ppoll(inputs, countof(inputs), &timeout, NULL) <= 0) {
             continue;
+        }
+        if (inputs[1].revents != 0 && !slowfile_read_limits(&f)) {
+            inputs[1].fd = -1;
         }
         if (read(f.fd, request, sizeof request) > 0) {
             slowfile_serve(&f, (const void *)request);

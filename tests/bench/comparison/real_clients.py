@@ -65,7 +65,7 @@ def measure_disk(o, rig, disk, nodes, results):
     if not turns:
         return
     with contextlib.ExitStack() as stack:
-        disks = [stack.enter_context(volume.mounted(rig.tools, rig.work / f"disk.{nodes}.{i}"))
+        disks = [stack.enter_context(volume.mounted(rig.tools, rig.work / f"disk.{nodes}.{i}")).path
                  if disk == "volume" else rig.work for i in range(nodes)]
         if nodes > 1:
             stack.enter_context(limits.early_write_back(nodes))

@@ -4,14 +4,30 @@ Both mounts are in a private mount namespace, and the loop device detaches itsel
 The kernel therefore cleans up even after SIGKILL, as soon as the brokers have ended."""
 import contextlib
 import os
+import pathlib
 import subprocess
+import typing
 
 from disk import own_mounts
 
 BYTES = 3 << 30  # of memory
-DELAY_US = 900  # The loop device and FUSE add the rest of a millisecond.
-IOPS = 3000
-BYTES_PER_SECOND = 125_000_000
+
+
+class Limits(typing.NamedTuple):
+    delay_us: int = 0  # The loop device and FUSE add a tenth of a millisecond.
+    iops: int = 10 ** 9
+    bytes_per_second: int = 10 ** 12
+
+
+CLOUD = Limits(900, 3000, 125_000_000)
+
+
+class Volume(typing.NamedTuple):
+    path: pathlib.Path
+    server: subprocess.Popen
+
+    def limit(self, limits):
+        self.server.stdin.write(b"%d %d %d\n" % limits)
 
 
 def run(*command, **options):
@@ -20,8 +36,8 @@ def run(*command, **options):
 
 
 @contextlib.contextmanager
-def mounted(tools, work):
-    """Yields the volume's directory."""
+def mounted(tools, work, limits=CLOUD, size=BYTES):
+    """Yields a Volume."""
     image, path = work / "volume.img", work / "volume"
     work.mkdir()
     image.touch()
@@ -32,8 +48,7 @@ def mounted(tools, work):
             # Unmounting needs the server, so the server must survive Ctrl-C, and it must not be
             # the last process in the mount namespace.
             server = stack.enter_context(subprocess.Popen(
-                [tools.folder / "slowfile",
-                 *map(str, (fuse, BYTES, DELAY_US, IOPS, BYTES_PER_SECOND))],
+                [tools.path("slowfile"), str(fuse), str(size)], bufsize=0,
                 stdin=subprocess.PIPE, pass_fds=[fuse], start_new_session=True))
             stack.callback(server.kill)
             own_mounts()
@@ -41,7 +56,8 @@ def mounted(tools, work):
                 f"fd={fuse},rootmode=100600,user_id=0,group_id=0", "slowfile", image,
                 pass_fds=[fuse])
             stack.callback(run, "umount", "--lazy", image)
-            server.stdin.close()
+            volume = Volume(path, server)
+            volume.limit(limits)
         finally:
             os.close(fuse)
         device = run("losetup", "--find", "--show", "--direct-io=on", image)
@@ -52,4 +68,4 @@ def mounted(tools, work):
             stack.callback(run, "umount", "--lazy", path)
         finally:
             run("losetup", "--detach", device)  # takes effect when the device is unmounted
-        yield path
+        yield volume
