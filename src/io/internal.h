@@ -224,7 +224,6 @@ struct transfer {
     uint64_t moved;       /* bytes transferred */
     struct iovec partial; /* see transfer_offer() */
     int direct_fd;        /* O_DIRECT descriptor for whole blocks; < 0: none */
-    size_t step;          /* bytes per direct write */
 };
 
 void transfer_start(struct transfer *t, const struct iovec *iov, unsigned n, uint64_t at);
@@ -237,10 +236,8 @@ void transfer_advance(struct transfer *t, size_t len);
 void file_preallocate(struct file *file, uint64_t at, uint64_t len);
 
 /* Makes whole blocks bypass the page cache from now on, if the file system allows it; partial
- * blocks at either end do not. transfer_fd() returns the descriptor for the piece just offered.
- * With `durably`, direct writes are on stable storage when they return. `step`: see
- * disk_write_past_cache(). */
-void transfer_past_cache(struct transfer *t, const struct file *file, bool durably, size_t step);
+ * blocks at either end do not. transfer_fd() returns the descriptor for the piece just offered. */
+void transfer_past_cache(struct transfer *t, const struct file *file);
 void transfer_through_cache(struct transfer *t);
 int transfer_fd(const struct transfer *t, const struct file *file);
 

@@ -4,6 +4,7 @@ chronik_layer(storage
     ballast.c
     case_twins.c
     close.c
+    disk_window.c
     epochs.c
     find.c
     governor.c

@@ -4,11 +4,8 @@
 
 #include <chronik/base/bytes.h>
 
-#define WRITES_IN_FLIGHT MIB(8)
-#define READS_IN_FLIGHT  KIB(384)
-#define STEP_BYTES       KIB(256)
-#define SMALL_BYTES      KIB(64)           /* longer journal writes say little about latency */
-#define IDLE_NS          (200 * NS_PER_MS) /* since the last small append: there are none */
+#define SMALL_BYTES KIB(64)           /* longer journal writes say little about latency */
+#define IDLE_NS     (200 * NS_PER_MS) /* since the last small append: there are none */
 
 enum { SMALL_SAMPLES = 16 }; /* small writes that give a usable mean */
 
@@ -18,11 +15,10 @@ enum { SMALL_SAMPLES = 16 }; /* small writes that give a usable mean */
 #define COPY_RATE_MAX GIB(4)
 #define COPY_STEP_NS  (50 * NS_PER_MS) /* between adjustments of the rate */
 
-void governor_init(struct governor *g)
+void governor_init(struct governor *g, uint64_t least_bytes, uint64_t most_bytes)
 {
-    *g = (struct governor){
-        .limit = { [IO_SEGMENT_WRITES] = WRITES_IN_FLIGHT, [IO_SEGMENT_READS] = READS_IN_FLIGHT },
-    };
+    *g = (struct governor){ .write_bytes = 0 };
+    disk_window_init(&g->window, least_bytes, most_bytes);
 }
 
 /* ---- small appends ----------------------------------------------------------------------------*/
@@ -55,7 +51,7 @@ void governor_journal_wrote(struct governor *g, uint64_t bytes, uint64_t ns)
     *quiet_ns = *quiet_ns > 0 ? *quiet_ns : ns;
     if (ns < *quiet_ns) {
         *quiet_ns -= (*quiet_ns - ns) / SMALL_SAMPLES;
-    } else if (g->in_flight[IO_SEGMENT_WRITES] + g->in_flight[IO_SEGMENT_READS] == 0) {
+    } else if (g->write_bytes + disk_window_in_flight(&g->window) == 0) {
         *quiet_ns += (ns - *quiet_ns) / SMALL_SAMPLES;
     }
 }
@@ -65,22 +61,24 @@ bool governor_is_idle(const struct governor *g, uint64_t now_ns)
     return g->small.lsn == 0 && now_ns > g->small.last_ns + IDLE_NS;
 }
 
-/* ---- segment writes and reads -----------------------------------------------------------------*/
+/* ---- segment writes ---------------------------------------------------------------------------*/
 
-size_t governor_write_step(const struct governor *g, uint64_t now_ns)
+/* A write that takes too long counts as hanging, so its wait for the window has to stay short. */
+bool governor_admits_write(const struct governor *g)
 {
-    return governor_is_idle(g, now_ns) ? 0 : STEP_BYTES;
+    return g->write_bytes < min_u64(g->window.bytes * 2 * WINDOW_IDLE_SLACK, g->window.most);
 }
 
-void governor_begin(struct governor *g, enum io_class io, uint64_t bytes)
+void governor_begin_write(struct governor *g, uint64_t bytes)
 {
-    g->in_flight[io] += bytes;
+    g->write_bytes += bytes;
+    g->window.has_limited |= !governor_admits_write(g);
 }
 
-void governor_end(struct governor *g, enum io_class io, uint64_t bytes)
+void governor_end_write(struct governor *g, uint64_t bytes)
 {
-    check(g->in_flight[io] >= bytes);
-    g->in_flight[io] -= bytes;
+    check(g->write_bytes >= bytes);
+    g->write_bytes -= bytes;
 }
 
 /* ---- copies -----------------------------------------------------------------------------------*/

@@ -5,6 +5,7 @@
  *   append.c         appends: stamping, the segment plan, the journal, the tail
  *   read.c, find.c   reads, and searches by time
  *   governor.c       limits background I/O, so that small appends stay fast
+ *   disk_window.c    the bytes of segment writes and reads at the device
  *   space.c          room for appends, and the reserve on the disk
  *   scrub.c          the background check of cold segments
  *   close.c          a clean stop
@@ -82,6 +83,7 @@ struct read_hint {
     int64_t offset;
     int64_t base; /* of the segment */
     uint64_t position;
+    uint64_t seen; /* bytes from there on that were read too */
 };
 
 enum { READ_HINTS = 8 };
@@ -252,9 +254,8 @@ struct store {
     struct closing closing;
     unsigned reads; /* reads and searches in progress */
     unsigned n_records_end_searches;
-    struct list queued_reads; /* of struct read_op: segment reads that wait for the governor */
-    struct loop_task work;    /* store_work() */
-    unsigned jobs;            /* see store_job_start() */
+    struct loop_task work; /* store_work() */
+    unsigned jobs;         /* see store_job_start() */
     int64_t broker_epoch;
 
     struct {
@@ -377,6 +378,12 @@ struct log_key {
 static inline bool store_is_alone(const struct store *store)
 {
     return governor_is_idle(&store->governor, loop_now_ns(store->loop));
+}
+
+/* Begins the steps that wait for the disk window, as far as they fit. */
+static inline void store_pump_disk(struct store *store)
+{
+    disk_window_pump(&store->governor.window, store_is_alone(store), loop_clock_ns(store->loop));
 }
 
 uint64_t log_hash(const struct store *store, const struct uuid *topic_id, int32_t partition);

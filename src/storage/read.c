@@ -15,12 +15,13 @@
 #include "internal.h"
 
 #include <chronik/io/offload.h>
+#include <chronik/io/page_cache.h>
 #include <errno.h>
 
 enum {
     READ_MIN = 16 * 1024,
     READ_MAX = 4 * 1024 * 1024,
-    COPY_READ = 32 * 1024, /* a short result is copied rather than keeping whole slabs alive */
+    COPY_READ = 32 * 1024, /* see read_copy_below() */
     COPY_PIECE = 4 * 1024,
 };
 
@@ -36,8 +37,9 @@ struct read_op {
     int64_t entry_last; /* the index entry's offset, until a batch has ended there; else -1 */
     uint64_t len;
     uint64_t need; /* minimum length of the read; 0: unknown */
+    uint64_t seen; /* leading bytes that an earlier read has brought into the page cache */
     struct blob *blob;
-    struct list turn; /* in store->queued_reads */
+    struct disk_step step; /* unless the page cache has the bytes */
     struct disk_request req;
     struct job job;  /* checks CRCs off the loop */
     size_t got;      /* bytes in `blob` */
@@ -145,13 +147,21 @@ static struct bytes piece_of(const struct tail *tail, const struct tail_range *r
     return bytes_of(entry_data(entry) + from, to - from);
 }
 
+/* Returns the length below which pieces are copied. A reference keeps a whole slab alive, and short
+ * responses do not wait for memory. So they are copied once slow readers hold many slabs. */
+static size_t read_copy_below(const struct store *store, const struct tail_range *range)
+{
+    bool is_tight = range->bytes < COPY_READ && store_held(store) > store->slabs.budget / 4;
+    return is_tight ? SIZE_MAX : COPY_PIECE;
+}
+
 static void read_tail(struct log *log, struct log_read *read, int64_t below)
 {
     struct tail_range range;
     tail_range_select(&log->tail, read, below, &range);
 
     /* Adds the range to the chain: long pieces by reference, consecutive short ones as one copy. */
-    size_t copy_below = range.bytes < COPY_READ ? SIZE_MAX : COPY_PIECE;
+    size_t copy_below = read_copy_below(log->store, &range);
     for (uint64_t i = range.from; i < range.to;) {
         struct bytes piece = piece_of(&log->tail, &range, i);
         if (piece.len >= copy_below) {
@@ -254,7 +264,7 @@ static bool read_is_valid(struct read_op *op, int error)
     return true;
 }
 
-static void read_save_hint(struct log *log, int64_t base, int64_t offset, uint64_t position)
+static void read_save_hint(struct log *log, struct read_hint hint)
 {
     if (log->hints == NULL) {
         log->hints = mem_zalloc_array(READ_HINTS, sizeof *log->hints);
@@ -262,9 +272,9 @@ static void read_save_hint(struct log *log, int64_t base, int64_t offset, uint64
             log->hints[i].offset = -1;
         }
     }
-    if (log->hints[0].base != base || log->hints[0].offset != offset) {
+    if (log->hints[0].base != hint.base || log->hints[0].offset != hint.offset) {
         memmove(log->hints + 1, log->hints, (READ_HINTS - 1) * sizeof *log->hints);
-        log->hints[0] = (struct read_hint){ offset, base, position };
+        log->hints[0] = hint;
     }
 }
 
@@ -391,6 +401,14 @@ static struct found read_check(const struct read_op *op, struct bytes piece)
     return f;
 }
 
+static void read_save_end(const struct read_op *op, const struct found *f)
+{
+    read_save_hint(op->log, (struct read_hint){ .offset = f->next,
+                                                .base = op->segment->base,
+                                                .position = op->position + f->to,
+                                                .seen = op->got - f->to });
+}
+
 static void read_answer(struct read_op *op, const struct found *f)
 {
     struct log_read *read = op->read;
@@ -403,7 +421,7 @@ static void read_answer(struct read_op *op, const struct found *f)
     }
     read->next = f->next;
     if (bytes.len > 0) {
-        read_save_hint(op->log, op->segment->base, f->next, op->position + f->to);
+        read_save_end(op, f);
     }
     store->stats.segment_reads++;
     store->stats.segment_read_bytes += bytes.len;
@@ -425,7 +443,6 @@ static bool read_misses_entry(const struct read_op *op, const struct found *f)
            (f->bad || op->position + f->at + max_u64(f->need, 1) > op->segment->written);
 }
 
-static void read_pump(struct store *store);
 static void read_seek(struct read_op *op, int64_t offset);
 
 /* Answers from the piece that was read, or reads on. */
@@ -441,7 +458,7 @@ static void read_use_piece(struct read_op *op)
         op->in_use = false;
         read_seek(op, f.entry_last - 1);
     } else if (read_has_no_records(op, &f)) {
-        read_save_hint(op->log, op->segment->base, f.next, op->position + f.to);
+        read_save_end(op, &f);
         op->read->offset = f.next;
         read_restart(op);
     } else if (f.to > f.from || f.full) {
@@ -456,6 +473,7 @@ static void read_use_piece(struct read_op *op)
         op->base_min = f.base_min;
         op->entry_last = f.entry_last;
         op->need = f.need;
+        op->seen = op->got - f.at;
         op->len = max_u64(f.need, op->len);
         start_read(op);
     }
@@ -484,8 +502,6 @@ static void read_done(struct disk_request *req, int64_t result)
 {
     struct read_op *op = container_of(req, struct read_op, req);
     struct store *store = op->log->store;
-    governor_end(&store->governor, IO_SEGMENT_READS, op->len);
-    read_pump(store);
     if (!read_is_valid(op, result < 0 && result != -EIO ? (int)result : 0)) {
         return;
     }
@@ -502,27 +518,34 @@ static void read_done(struct disk_request *req, int64_t result)
     }
 }
 
-/* Starts the queued reads that the governor admits, shortened to its limit. Read-ahead is off then,
- * since the kernel would read megabytes beyond the limit. Without small appends, all reads start at
- * once. */
-static void read_pump(struct store *store)
+/* Read-ahead is off, since the kernel would read megabytes of each file beyond the window. */
+static void read_submit(struct read_op *op, disk_done *done)
 {
-    struct governor *governor = &store->governor;
-    struct list *waiting = &store->queued_reads;
-    bool alone = store_is_alone(store);
-    while (!list_empty(waiting) && (alone || governor_admits(governor, IO_SEGMENT_READS))) {
-        struct read_op *op = container_of(list_pop_front(waiting), struct read_op, turn);
-        op->len = alone ? op->len
-                        : min_u64(op->len, max_u64(governor->limit[IO_SEGMENT_READS], op->need));
-        if (op->blob == NULL || op->blob->len < op->len || op->blob->refs > 1) {
-            blob_unref(op->blob);
-            op->blob = recycler_get(store->recycler, op->len);
-        }
-        governor_begin(governor, IO_SEGMENT_READS, op->len);
-        file_read_ahead(files_of(op->segment), alone);
-        disk_read(store->loop, &op->req, files_of(op->segment), op->blob->data, op->len,
-                  op->position, read_done);
+    struct store *store = op->log->store;
+    if (op->blob == NULL || op->blob->len < op->len || op->blob->refs > 1) {
+        blob_unref(op->blob);
+        op->blob = recycler_get(store->recycler, op->len);
     }
+    file_read_ahead(files_of(op->segment), false);
+    disk_read(store->loop, &op->req, files_of(op->segment), op->blob->data, op->len, op->position,
+              done);
+}
+
+static void read_step_ended(struct disk_request *req, int64_t result)
+{
+    struct read_op *op = container_of(req, struct read_op, req);
+    struct store *store = op->log->store;
+    disk_window_end(&store->governor.window, &op->step, loop_clock_ns(store->loop));
+    store_pump_disk(store);
+    read_done(req, result);
+}
+
+/* A read has one step, which the window may have shortened. */
+static void read_begin_step(struct disk_step *step)
+{
+    struct read_op *op = container_of(step, struct read_op, step);
+    op->len = op->seen + step->len;
+    read_submit(op, read_step_ended);
 }
 
 /* Returns the first non-empty segment from index `i` on, or the last segment. Apache Kafka's
@@ -549,13 +572,22 @@ static void start_read(struct read_op *op)
             read_finish(op, 0);
             return;
         }
-        read_save_hint(op->log, next->base, op->read->offset, 0);
+        read_save_hint(op->log,
+                       (struct read_hint){ .offset = op->read->offset, .base = next->base });
         read_restart(op);
         return;
     }
     op->len = min_u64(op->len, segment->written - op->position);
-    list_push_back(&store->queued_reads, &op->turn);
-    read_pump(store);
+    if (op->seen >= op->len || page_cache_has(files_of(segment), op->position, op->len)) {
+        read_submit(op, read_done);
+        return;
+    }
+    op->step = (struct disk_step){ .io = IO_SEGMENT_READS,
+                                   .len = op->len - op->seen,
+                                   .least = op->need - min_u64(op->need, op->seen),
+                                   .begin = read_begin_step };
+    disk_window_add(&store->governor.window, &op->step, false);
+    store_pump_disk(store);
 }
 
 static void read_file_ready(struct file_wait *wait, int error)
@@ -600,7 +632,7 @@ static void read_index_ready(struct index_wait *wait, int error)
 static void read_seek(struct read_op *op, int64_t offset)
 {
     op->sought = offset;
-    op->position = op->need = 0;
+    op->position = op->need = op->seen = 0;
     op->base_min = op->segment->base;
     op->entry_last = -1;
     if (offset <= op->segment->base || op->segment->written <= READ_MIN) {
@@ -626,6 +658,7 @@ static bool use_hint(struct read_op *op)
         if (segment != NULL && segment->base == hint->base) {
             op->segment = segment_ref(segment);
             op->position = hint->position;
+            op->seen = hint->seen;
             op->base_min = hint->offset;
             return true;
         }
@@ -650,7 +683,7 @@ static void read_locate(struct read_op *op)
     }
     op->n_truncations = log->n_truncations;
     op->entry_last = -1;
-    op->need = 0;
+    op->need = op->seen = 0;
     op->len = min_u64(max_u64(op->read->max_bytes, READ_MIN), READ_MAX);
     if (use_hint(op)) {
         open_file_of(op);

@@ -126,6 +126,15 @@ static void set_defaults(struct store_config *config)
     config->base_segments = config->base_segments != 0 ? config->base_segments : 256;
 }
 
+/* A step of the smallest window has at least a block. A write may be a copy of its entries, so the
+ * memory of writes follows that of the tails. */
+static void store_init_governor(struct store *store)
+{
+    uint64_t most = max_u64(store->config.tail_bytes / 8, 2 * (uint64_t)DIRECT_MAX);
+    uint64_t least = max_u64(store->config.write_back_bytes, 2 * (uint64_t)FILE_BLOCK);
+    governor_init(&store->governor, min_u64(least, most), most);
+}
+
 static void install_recovered_state(struct store *store, struct recovery *r)
 {
     struct journal_config config = r->journal_config;
@@ -241,8 +250,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     files_init(&store->files, loop, store->config.open_files_max, &FILES_EVENTS, store);
     writer_init(store);
     direct_init(store);
-    governor_init(&store->governor);
-    list_init(&store->queued_reads);
+    store_init_governor(store);
     list_init(&store->log_ops);
     list_init(&store->prepends);
     list_init(&store->repairs);

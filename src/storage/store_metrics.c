@@ -145,6 +145,12 @@ static double journal_depth_now(const void *arg)
     return journal_depth(store->journal);
 }
 
+static double store_metrics_window(const void *arg)
+{
+    const struct store *store = arg;
+    return (double)store->governor.window.bytes;
+}
+
 void store_memory(const struct store *store, struct store_memory *ret_memory)
 {
     *ret_memory = (struct store_memory){
@@ -223,27 +229,29 @@ static double store_metrics_scrub_round(const void *store)
     return scrub_round_s(store);
 }
 
+static const struct {
+    const char *name, *help;
+    double (*read)(const void *arg);
+} STORE_GAUGES[] = {
+    { "chronikd_logs", "Partitions in the log directory", logs },
+    { "chronikd_damaged_logs", "Partitions that must not lead until they are fetched again",
+      store_metrics_damaged },
+    { "chronikd_stray_logs", "Stray logs awaiting a restore or drop", store_metrics_strays },
+    { "chronikd_stray_bytes", "Bytes of the segments of stray logs", store_stray_bytes },
+    { "chronikd_kept_bytes", "Bytes of logs in their grace period", store_metrics_kept_bytes },
+    { "chronikd_log_directory_offline", "1 if a journal write or sync has failed", offline },
+    { "chronikd_tail_bytes", "Memory for the newest batches of all partitions", tail_bytes },
+    { "chronikd_unwritten_bytes", "Journalled bytes not yet written to segments", unwritten_bytes },
+    { "chronikd_open_segment_files", "Segment files that are open", store_metrics_open_files },
+    { "chronikd_journal_file_bytes", "Bytes of the journal's chunk files", journal_bytes },
+    { "chronikd_journal_depth", "Journal writes that may be in flight", journal_depth_now },
+    { "chronikd_disk_window_bytes", "Bytes of segment writes and reads that may be at the disk",
+      store_metrics_window },
+};
+
 static void store_metrics(struct store *store, const char *labels, struct metrics *m)
 {
     const struct journal_stats *journal = journal_stats(store->journal);
-    static const struct {
-        const char *name, *help;
-        double (*read)(const void *arg);
-    } GAUGES[] = {
-        { "chronikd_logs", "Partitions in the log directory", logs },
-        { "chronikd_damaged_logs", "Partitions that must not lead until they are fetched again",
-          store_metrics_damaged },
-        { "chronikd_stray_logs", "Stray logs awaiting a restore or drop", store_metrics_strays },
-        { "chronikd_stray_bytes", "Bytes of the segments of stray logs", store_stray_bytes },
-        { "chronikd_kept_bytes", "Bytes of logs in their grace period", store_metrics_kept_bytes },
-        { "chronikd_log_directory_offline", "1 if a journal write or sync has failed", offline },
-        { "chronikd_tail_bytes", "Memory for the newest batches of all partitions", tail_bytes },
-        { "chronikd_unwritten_bytes", "Journalled bytes not yet written to segments",
-          unwritten_bytes },
-        { "chronikd_open_segment_files", "Segment files that are open", store_metrics_open_files },
-        { "chronikd_journal_file_bytes", "Bytes of the journal's chunk files", journal_bytes },
-        { "chronikd_journal_depth", "Journal writes that may be in flight", journal_depth_now },
-    };
     const struct {
         const char *name, *help;
         const uint64_t *value;
@@ -280,8 +288,9 @@ static void store_metrics(struct store *store, const char *labels, struct metric
         { "chronikd_journal_groups_total", "Writes to the journal", &journal->groups },
         { "chronikd_journal_bytes_total", "Bytes written to the journal", &journal->bytes },
     };
-    for (size_t i = 0; i < countof(GAUGES); i++) {
-        metrics_gauge(m, GAUGES[i].name, GAUGES[i].help, labels, GAUGES[i].read, store);
+    for (size_t i = 0; i < countof(STORE_GAUGES); i++) {
+        metrics_gauge(m, STORE_GAUGES[i].name, STORE_GAUGES[i].help, labels, STORE_GAUGES[i].read,
+                      store);
     }
     for (size_t i = 0; i < countof(counters); i++) {
         metrics_counter(m, counters[i].name, counters[i].help, labels, counters[i].value);

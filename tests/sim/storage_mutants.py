@@ -213,14 +213,14 @@ MUTANTS = {
     ),
     "a-wave-ends-before-the-syncs (P1)": (
         "src/storage/segment/sync_batch.c",
-        "    bool is_done = write->alone || result < 0;",
-        "    bool is_done = true;",
+        "        list_push_back(&batch->written, &write->link);",
+        "        sync_batch_finish(write, 0);",
         "power",
     ),
     "one-alone-is-not-durable (P1)": (
         "src/storage/segment/sync_batch.c",
-        "    (alone ? disk_write_durably : disk_write_past_cache)(",
-        "    disk_write_past_cache(",
+        "        sync_batch_sync(write);",
+        "        sync_batch_finish(write, 0);",
         "power",
     ),
     "a-sync-that-failed-counts (P1)": (
@@ -231,8 +231,8 @@ MUTANTS = {
     ),
     "placed-and-not-durable (P1)": (
         "src/storage/segment/writer.c",
-        "        disk_write_durably(store->loop,",
-        "        disk_write_past_cache(store->loop,",
+        "        disk_sync(store->loop, &w->req, files_of(w->segment), writer_synced);",
+        "        writer_synced(&w->req, 0);",
         "power",
     ),
     "a-failed-write-counts (P1)": (
@@ -243,8 +243,9 @@ MUTANTS = {
     ),
     "a-record-lacks-the-last-block (P1)": (
         "src/storage/segment/writer.c",
-        "        w->rest = bytes_of(end - rest, rest);",
-        "        w->run.len = w->run.inside;",
+        "            direct_record(log, w->direct_until, &w->run, w->rest);",
+        "            w->run.len = w->run.inside;\n"
+        "            direct_record(log, w->direct_until, &w->run, bytes_of(NULL, 0));",
         "power",
     ),
     "a-carried-append-overtakes (P2)": (

@@ -26,6 +26,9 @@ struct disk_request {
 
 typedef void disk_done(struct disk_request *req, int64_t result);
 
+/* Runs on the writing thread before a write, to put the bytes into its buffer. */
+typedef void disk_fill(struct disk_request *req);
+
 /* Opens a file: on success `*ret_file` is set before `done` is called. */
 void disk_open(struct loop *loop, struct disk_request *req, const char *path, unsigned flags,
                struct file **ret_file, disk_done *done);
@@ -44,21 +47,16 @@ void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
 
 /* Writes one piece into the page cache, and waits until the disk has taken all dirty pages of the
  * file. Only a later sync makes them durable. A failed write-back gives -EIO whatever its cause,
- * and is reported to the next sync as well. `step` is as for disk_write_past_cache(). */
+ * and is reported to the next sync as well. `fill` may be NULL. */
 void disk_write_through(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done);
+                        const struct iovec *piece, uint64_t at, disk_fill *fill, disk_done *done);
 
 /* Writes one piece with O_DIRECT, if the file system allows it. That costs less CPU time, and far
- * less where the page cache would grow into untouched memory. The piece's address and `at` must be
- * congruent modulo the block size. The disk gets at most `step` bytes at a time (whole blocks; 0:
- * no limit), so that other small writes need not wait for the whole piece. */
+ * less where the page cache would grow into untouched memory. Only a later sync makes the piece
+ * durable. Its address and `at` must be congruent modulo the block size. `fill` may be NULL. */
 void disk_write_past_cache(struct loop *loop, struct disk_request *req, struct file *file,
-                           const struct iovec *piece, uint64_t at, size_t step, disk_done *done);
-
-/* Like disk_write_past_cache(). On success the piece is on stable storage, with all metadata needed
- * to read it except the directory entry. */
-void disk_write_durably(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done);
+                           const struct iovec *piece, uint64_t at, disk_fill *fill,
+                           disk_done *done);
 
 /* As file_sync(). */
 void disk_sync(struct loop *loop, struct disk_request *req, struct file *file, disk_done *done);

@@ -1,8 +1,12 @@
-/* What a failed write-back leaves in the page cache, also for the next process. */
+/* What the page cache holds, and what a failed write-back leaves there for the next process. */
 #ifndef CHRONIK_IO_PAGE_CACHE_H
 #define CHRONIK_IO_PAGE_CACHE_H
 
 #include <chronik/io/file.h>
+
+/* Returns true if the cache has all these bytes, and false if Linux does not tell (before 6.5). It
+ * does not block. */
+bool page_cache_has(const struct file *file, uint64_t at, uint64_t len);
 
 /* Call before overwriting bytes from `at` on whose write-back may have failed: otherwise the new
  * bytes can be lost in spite of a successful sync. Blocking; 0 or -errno. */

@@ -29,42 +29,34 @@ static int disk_write_back(const struct file *file, int own_fd)
     return result != 0 && errno != ENOSYS && errno != EPERM ? -EIO : 0;
 }
 
-/* Steps end with a block, so that no block is written twice. */
 static int run_write_through(struct disk_op *op)
 {
     char path[32];
     snprintf(path, sizeof path, "/proc/self/fd/%d", op->file->fd);
-    int own_fd = open(path, O_RDONLY | O_CLOEXEC), error = 0;
-    const uint8_t *data = op->transfer.iov->iov_base;
-    size_t len = op->transfer.iov->iov_len, step = op->step;
-    for (size_t done = 0, n; error == 0 && done < len; done += n) {
-        uint64_t at = op->transfer.at + done;
-        n = step > 0 && len - done > step + step / 2 ? step - at % FILE_BLOCK : len - done;
-        error = file_write_at(op->file, data + done, n, at);
-        error = error == 0 ? disk_write_back(op->file, own_fd) : error;
-    }
+    int own_fd = open(path, O_RDONLY | O_CLOEXEC);
+    int error = file_write_all(op->file, &op->transfer);
+    error = error == 0 ? disk_write_back(op->file, own_fd) : error;
     if (own_fd >= 0) {
         close(own_fd);
     }
     return error;
 }
 
-static int64_t run_write(struct disk_op *op)
+static int run_write(struct disk_op *op)
 {
     struct transfer *t = &op->transfer;
-    bool whole_blocks = (t->at | t->iov->iov_len) % FILE_BLOCK == 0;
-    /* Else one sync covers all steps. */
-    bool at_once = op->step == 0 || t->iov->iov_len <= op->step;
+    if (op->fill != NULL) {
+        op->fill(op->req);
+    }
+    if (op->through) {
+        return run_write_through(op);
+    }
     if (op->past_cache) {
         file_preallocate(op->file, t->at, t->iov->iov_len);
-        transfer_past_cache(t, op->file, op->durably && at_once, op->step);
+        transfer_past_cache(t, op->file);
     }
     int error = file_write_all(op->file, t);
-    bool through_cache = t->direct_fd < 0 || !whole_blocks; /* at least in part */
     transfer_through_cache(t);
-    if (error == 0 && op->durably && (through_cache || !at_once)) {
-        return file_sync(op->file) == 0 ? 0 : -EIO; /* a failed sync must never be retried */
-    }
     return error;
 }
 
@@ -80,7 +72,7 @@ static int64_t run_blocking(struct disk_op *op)
     case DISK_READ: /* from the start: the ring may have begun the transfer */
         return file_readv_at(op->file, t->iov, t->n, t->at - t->moved);
     case DISK_WRITE:
-        return op->through ? run_write_through(op) : run_write(op);
+        return run_write(op);
     case DISK_SYNC:
         return file_sync(op->file);
     case DISK_UNLINK:
@@ -213,40 +205,26 @@ void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
 }
 
 void disk_write_through(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
+                        const struct iovec *piece, uint64_t at, disk_fill *fill, disk_done *done)
 {
     struct disk_op *op = disk_new_op(DISK_WRITE, req, done);
     op->file = file;
     op->through = true;
-    op->step = step;
+    op->fill = fill;
     transfer_start(&op->transfer, piece, 1, at);
-    disk_start(loop, op);
-}
-
-static void disk_start_past_cache(struct loop *loop, struct disk_request *req, struct file *file,
-                                  const struct iovec *piece, uint64_t at, size_t step, bool durably,
-                                  disk_done *done)
-{
-    struct disk_op *op = disk_new_op(DISK_WRITE, req, done);
-    op->file = file;
-    check((uintptr_t)piece->iov_base % FILE_BLOCK == at % FILE_BLOCK);
-    transfer_start(&op->transfer, piece, 1, at);
-    op->past_cache = true;
-    op->durably = durably;
-    op->step = step;
     disk_start(loop, op);
 }
 
 void disk_write_past_cache(struct loop *loop, struct disk_request *req, struct file *file,
-                           const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
+                           const struct iovec *piece, uint64_t at, disk_fill *fill, disk_done *done)
 {
-    disk_start_past_cache(loop, req, file, piece, at, step, false, done);
-}
-
-void disk_write_durably(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
-{
-    disk_start_past_cache(loop, req, file, piece, at, step, true, done);
+    struct disk_op *op = disk_new_op(DISK_WRITE, req, done);
+    op->file = file;
+    check((uintptr_t)piece->iov_base % FILE_BLOCK == at % FILE_BLOCK);
+    op->past_cache = true;
+    op->fill = fill;
+    transfer_start(&op->transfer, piece, 1, at);
+    disk_start(loop, op);
 }
 
 void disk_sync(struct loop *loop, struct disk_request *req, struct file *file, disk_done *done)

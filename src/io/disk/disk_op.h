@@ -20,8 +20,7 @@ struct disk_op {
     struct iovec single;      /* the one piece of a read */
     bool through;             /* write: see disk_write_through() */
     bool past_cache;          /* write: see disk_write_past_cache() */
-    bool durably;             /* write: see disk_write_durably() */
-    size_t step;              /* for any of these */
+    disk_fill *fill;          /* for either of these; may be NULL */
     bool syncing;             /* a durable write without O_DIRECT: written, now fdatasync */
 
     char *path;

@@ -160,12 +160,11 @@ void transfer_start(struct transfer *t, const struct iovec *iov, unsigned n, uin
     transfer_advance(t, 0);
 }
 
-void transfer_past_cache(struct transfer *t, const struct file *file, bool durably, size_t step)
+void transfer_past_cache(struct transfer *t, const struct file *file)
 {
     char path[32]; /* reopens the file: O_DIRECT is per descriptor */
     snprintf(path, sizeof path, "/proc/self/fd/%d", file->fd);
-    t->direct_fd = open(path, O_WRONLY | O_DIRECT | O_CLOEXEC | (durably ? O_DSYNC : 0));
-    t->step = step > 0 ? step : PIECE_MAX;
+    t->direct_fd = open(path, O_WRONLY | O_DIRECT | O_CLOEXEC);
 }
 
 void transfer_through_cache(struct transfer *t)
@@ -200,7 +199,7 @@ const struct iovec *transfer_offer(struct transfer *t, unsigned *ret_n)
     t->partial.iov_base = (char *)piece->iov_base + t->skip;
     t->partial.iov_len = min_u64(piece->iov_len - t->skip, PIECE_MAX);
     if (t->direct_fd >= 0) {
-        t->partial.iov_len = next_write_len(t, min_u64(t->partial.iov_len, t->step));
+        t->partial.iov_len = next_write_len(t, t->partial.iov_len);
     }
     *ret_n = 1;
     return &t->partial;

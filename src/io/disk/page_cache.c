@@ -1,6 +1,4 @@
-/* After a failed write-back, ext4 leaves a new extent marked as unwritten, while the cached pages
- * count as mapped to written blocks. Further writes of these pages reach the disk and never convert
- * the extent, so it reads as zeros once they are evicted. Pages that are cached anew are sound. */
+/* Questions to the page cache, and its repair. */
 #include <chronik/io/page_cache.h>
 
 #include "io/internal.h"
@@ -10,6 +8,18 @@
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
+
+/* Uses cachestat(2), which the C library may not know. A read with RWF_NOWAIT would tell as well,
+ * but it would also send the missing pages' requests to the disk. */
+bool page_cache_has(const struct file *file, uint64_t at, uint64_t len)
+{
+    enum { CACHESTAT = 451, COUNTERS = 5 };
+    uint64_t range[] = { at, len }, pages[COUNTERS] = { 0 }; /* the first counts cached pages */
+    uint64_t page = (uint64_t)getpagesize();
+    return len > 0 && syscall(CACHESTAT, file->fd, range, pages, 0) == 0 &&
+           pages[0] == (at + len - 1) / page - at / page + 1;
+}
 
 /* Returns true if the range is known to have no unwritten extent. */
 static bool page_cache_is_sound(const struct file *file, uint64_t at, uint64_t len)
@@ -27,6 +37,9 @@ static bool page_cache_is_sound(const struct file *file, uint64_t at, uint64_t l
     return sound;
 }
 
+/* After a failed write-back, ext4 leaves a new extent marked as unwritten, while the cached pages
+ * count as mapped to written blocks. Further writes of these pages reach the disk and never convert
+ * the extent, so it reads as zeros once they are evicted. Pages that are cached anew are sound. */
 int page_cache_drop_failed(struct file *file, uint64_t at)
 {
     int64_t size = file_size(file);

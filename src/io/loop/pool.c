@@ -16,7 +16,7 @@
  * ticket keys (io/tls/tls_ticket.c). */
 static const unsigned CAPS[LANES] = {
     [LANE_NAMES] = 2, [LANE_LINKS] = 1, [LANE_HANDSHAKES] = 1,       [LANE_PASSWORDS] = 1,
-    [LANE_JOB] = 4,   [LANE_DISK] = 6,  [LANE_DURABLE] = UINT32_MAX,
+    [LANE_JOB] = 4,   [LANE_DISK] = 16, [LANE_DURABLE] = UINT32_MAX,
 };
 
 /* Threads that no other lane takes. A journal that hangs holds one for each write in flight. */

@@ -92,7 +92,7 @@ void direct_journal_wrote(struct store *store, uint64_t ns)
 static bool direct_disk_is_overloaded(const struct store *store)
 {
     return loop_now_ns(store->loop) < store->direct.overloaded_until_ns ||
-           store->slabs.unrecorded_bytes >= store->governor.limit[IO_SEGMENT_WRITES] / 2;
+           store->slabs.unrecorded_bytes >= DIRECT_MAX;
 }
 
 /* A direct write saves the disk a second copy, and costs a second wait and a write for each log.

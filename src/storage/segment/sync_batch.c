@@ -26,40 +26,36 @@ static void sync_batch_synced(struct disk_request *req, int64_t result)
     sync_batch_finish(write, result < 0 ? -EIO : 0);
 }
 
-static void sync_batch_wrote(struct sync_batch *batch)
+static void sync_batch_sync(struct sync_batch_write *write)
 {
-    for (struct list *link; (link = list_pop_front(&batch->written)) != NULL;) {
-        struct sync_batch_write *write = container_of(link, struct sync_batch_write, link);
-        batch->n_syncing++;
-        disk_sync(batch->loop, &write->req, write->file, sync_batch_synced);
-    }
+    write->batch->n_syncing++;
+    disk_sync(write->batch->loop, &write->req, write->file, sync_batch_synced);
 }
 
-static void sync_batch_written(struct disk_request *req, int64_t result)
+void sync_batch_written(struct sync_batch_write *write, int error)
 {
-    struct sync_batch_write *write = container_of(req, struct sync_batch_write, req);
     struct sync_batch *batch = write->batch;
-    bool is_done = write->alone || result < 0;
-    if (!is_done) {
+    if (error == 0 && write->alone) {
+        sync_batch_sync(write);
+    } else if (error == 0) {
         list_push_back(&batch->written, &write->link);
     }
     if (--batch->n_writing == 0) {
-        sync_batch_wrote(batch);
+        for (struct list *link; (link = list_pop_front(&batch->written)) != NULL;) {
+            sync_batch_sync(container_of(link, struct sync_batch_write, link));
+        }
     }
-    if (is_done) {
-        sync_batch_finish(write, (int)result);
+    if (error != 0) {
+        sync_batch_finish(write, error);
     }
 }
 
 void sync_batch_add(struct sync_batch *batch, struct sync_batch_write *write, struct file *file,
-                    const struct iovec *piece, uint64_t at, size_t step, bool alone,
-                    void (*done)(struct sync_batch_write *write, int error))
+                    bool alone, void (*done)(struct sync_batch_write *write, int error))
 {
     write->batch = batch;
     write->file = file;
     write->alone = alone;
     write->done = done;
     batch->n_writing++;
-    (alone ? disk_write_durably : disk_write_past_cache)(batch->loop, &write->req, file, piece, at,
-                                                         step, sync_batch_written);
 }

@@ -31,10 +31,12 @@ static inline bool sync_batch_is_busy(const struct sync_batch *batch)
     return batch->n_writing + batch->n_syncing > 0;
 }
 
-/* As disk_write_durably(). `alone`: no other file will be synced with this one. A failed sync gives
+/* Call before the file is written. `alone`: its sync waits for no other file. A failed sync gives
  * -EIO whatever its cause, since it must not be retried. */
 void sync_batch_add(struct sync_batch *batch, struct sync_batch_write *write, struct file *file,
-                    const struct iovec *piece, uint64_t at, size_t step, bool alone,
-                    void (*done)(struct sync_batch_write *write, int error));
+                    bool alone, void (*done)(struct sync_batch_write *write, int error));
+
+/* Call when the file is written. After an `error`, the write is done at once. */
+void sync_batch_written(struct sync_batch_write *write, int error);
 
 #endif

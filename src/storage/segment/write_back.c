@@ -1,29 +1,31 @@
 /* The pace of write-back. write_queue.c chooses the logs, and writer.c writes them. */
 #include "storage/internal.h"
 
-enum { WINDOW_PIECES_MAX = 16 };
+/* Returns the journalled bytes that no write covers yet. */
+static uint64_t write_back_backlog(const struct store *store)
+{
+    uint64_t bytes = store->slabs.unwritten_bytes - store->slabs.unrecorded_bytes;
+    return bytes - min_u64(bytes, store->writer.back.in_flight);
+}
+
+static bool write_back_is_far_behind(const struct store *store)
+{
+    return write_back_backlog(store) > store->slabs.budget / 4;
+}
 
 /* Logs take turns, so an allowance of two pieces for each log gives the oldest log four pieces. */
-static uint64_t write_back_excess(const struct store *store)
-{
-    const struct slabs *slabs = &store->slabs;
-    uint64_t backlog = slabs->unwritten_bytes - slabs->unrecorded_bytes;
-    uint64_t allowance = (store->writer.n_active + 1) * 2 * store->config.write_back_bytes;
-    allowance = min_u64(allowance, slabs->budget / 4) + store->writer.back.in_flight;
-    return backlog - min_u64(backlog, allowance);
-}
-
 bool write_back_is_behind(const struct store *store)
 {
-    return write_back_excess(store) > 0;
+    uint64_t allowance = (store->writer.n_active + 1) * 2 * store->config.write_back_bytes;
+    return write_back_backlog(store) > allowance || write_back_is_far_behind(store);
 }
 
-uint64_t write_back_window(const struct store *store)
+bool write_back_may_begin(const struct store *store)
 {
-    uint64_t piece = store->config.write_back_bytes, most = WINDOW_PIECES_MAX * piece;
     bool is_awaited =
         store->space.want_room || store->direct.has_waited || store->state == STORE_CLOSING;
-    return is_awaited ? most : min_u64(piece + write_back_excess(store) / 4, most);
+    return store->writer.back.in_flight < store->governor.window.bytes || is_awaited ||
+           write_back_is_far_behind(store);
 }
 
 /* ---- dirty pages ------------------------------------------------------------------------------*/

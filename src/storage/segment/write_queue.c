@@ -5,7 +5,7 @@
  *
  * Other entries may wait in their tail for a while (AGING), so that writes are few and large. A log
  * is READY when they are old enough or long enough, when their slab is needed, or when a checkpoint
- * waits for them. The submit task starts their writes (writer.c) as the window of write-back
+ * waits for them. The submit task starts their writes (writer.c) as the pace of write-back
  * allows (PACED), and also writes aging logs while write-back is behind (write_back.h). */
 #include "storage/internal.h"
 
@@ -190,7 +190,7 @@ static struct log *writer_next(struct store *store, uint64_t *n_aging)
 {
     struct writer *writer = &store->writer;
     struct list *link = list_first(&writer->ready);
-    if (link == NULL && writer->back.in_flight < write_back_window(store)) {
+    if (link == NULL && write_back_may_begin(store)) {
         link = list_first(&writer->paced);
         if (link == NULL && *n_aging > 0 && write_back_is_behind(store)) {
             --*n_aging;
@@ -206,9 +206,8 @@ static void writer_submit(struct loop_task *task)
     bool batch_is_busy = sync_batch_is_busy(&store->writer.batch);
     bool alone = list_is_single(&store->writer.ready);
     uint64_t n_aging = min_u64(store->writer.n_waiting, WRITES_MAX);
-    while (store->writer.n_writing < WRITES_MAX &&
-           governor_admits(&store->governor, IO_SEGMENT_WRITES) && !store->writer.held &&
-           !store_offline(store) && files_room(&store->files)) {
+    while (store->writer.n_writing < WRITES_MAX && governor_admits_write(&store->governor) &&
+           !store->writer.held && !store_offline(store) && files_room(&store->files)) {
         struct log *log = writer_next(store, &n_aging);
         if (log == NULL) {
             return;

@@ -5,14 +5,24 @@
  * (direct_write.c) are written before their record, durably and in whole blocks, together with the
  * journalled entries before them.
  *
- * The happy path: write_queue.c starts the write; create the directory, open the file, write; then
- * the log is READY again, or NONE if nothing is left.
+ * The happy path: write_queue.c starts the write; create the directory, open the file, write in the
+ * steps that the disk window grants, and sync a direct write; then the log is READY again, or NONE
+ * if nothing is left.
  *
  * What can go wrong: no space (STUCK: the bytes stay in tail and journal, appends are refused, the
  * write is repeated); any other error: the directory goes offline. */
 #include "storage/internal.h"
 
 #include <errno.h>
+
+enum { DEFERRED_COPY_MIN = 1024 }; /* bytes; a reference costs about as much as a shorter copy */
+
+/* An entry that the writing thread copies into the write's buffer. */
+struct deferred_copy {
+    uint8_t *to;
+    struct bytes from;
+    struct blob *blob; /* a reference, which keeps `from` alive */
+};
 
 /* One write of one log. */
 struct writing {
@@ -24,9 +34,15 @@ struct writing {
     uint32_t partial_len;    /* and this many bytes of the next one */
     uint64_t at;             /* where in the file */
     struct iovec data;
-    uint64_t charged;  /* bytes reported to the governor */
-    struct blob *blob; /* keeps `data` alive */
-    bool through;      /* see write_back_begin() */
+    uint64_t charged;             /* bytes reported to the governor */
+    struct blob *blob;            /* keeps `data` alive */
+    bool through;                 /* see write_back_begin() */
+    struct deferred_copy *copies; /* `data` lacks them until writer_fill() has run */
+    size_t n_copies, cap_copies;
+
+    struct disk_step step;
+    struct iovec piece; /* the part of `data` that the step writes */
+    size_t moved;       /* bytes of the earlier steps */
 
     /* entries below this number get the record `run`; 0: not a direct write */
     uint64_t direct_until;
@@ -50,12 +66,16 @@ static void end_writing(struct writing *w)
     struct log *log = w->log;
     struct store *store = log->store;
 
-    governor_end(&store->governor, IO_SEGMENT_WRITES, w->charged);
+    governor_end_write(&store->governor, w->charged);
     if (w->direct_until == 0) {
         write_back_end(store, w->charged, w->through);
     }
     list_remove(&w->link);
     blob_unref(w->blob);
+    for (size_t i = 0; i < w->n_copies; i++) {
+        blob_unref(w->copies[i].blob);
+    }
+    free(w->copies);
     segment_unref(w->segment);
     free(w->path);
     free(w->stray_path);
@@ -159,12 +179,78 @@ static void writer_wrote(struct disk_request *req, int64_t result)
     writer_done(container_of(req, struct writing, req), result);
 }
 
+/* A failed sync must never be retried, whatever its cause. */
+static void writer_synced(struct disk_request *req, int64_t result)
+{
+    writer_done(container_of(req, struct writing, req), result < 0 ? -EIO : 0);
+}
+
 static void writer_wrote_part(struct sync_batch_write *part, int error)
 {
     writer_done(container_of(part, struct writing, part), error);
 }
 
 /* ---- the steps of a write ---------------------------------------------------------------------*/
+
+/* Completes the bytes of the write, and the record of a direct one. It runs on the writing thread,
+ * before the first step. */
+static void writer_fill(struct disk_request *req)
+{
+    struct writing *w = container_of(req, struct writing, req);
+    for (size_t i = 0; i < w->n_copies; i++) {
+        memcpy(w->copies[i].to, w->copies[i].from.data, w->copies[i].from.len);
+    }
+    if (w->direct_until > 0) {
+        w->run.crc = journal_run_crc(bytes_of(w->rest.data - w->run.inside, w->run.len));
+    }
+}
+
+static bool writer_shares_sync(const struct writing *w)
+{
+    return w->direct_until > 0 && w->data.iov_len < w->log->store->config.sync_batch_bytes;
+}
+
+static void writer_queue_step(struct writing *w)
+{
+    struct store *store = w->log->store;
+    w->step.len = w->data.iov_len - w->moved;
+    disk_window_add(&store->governor.window, &w->step, w->moved > 0);
+    store_pump_disk(store);
+}
+
+static void writer_step_ended(struct disk_request *req, int64_t result)
+{
+    struct writing *w = container_of(req, struct writing, req);
+    struct store *store = w->log->store;
+    disk_window_end(&store->governor.window, &w->step, loop_clock_ns(store->loop));
+    w->moved += w->piece.iov_len;
+    if (result == 0 && w->moved < w->data.iov_len) {
+        writer_queue_step(w);
+        return;
+    }
+    store_pump_disk(store);
+    if (writer_shares_sync(w)) {
+        sync_batch_written(&w->part, (int)result);
+    } else if (result == 0 && w->direct_until > 0) {
+        disk_sync(store->loop, &w->req, files_of(w->segment), writer_synced);
+    } else {
+        writer_done(w, result);
+    }
+}
+
+/* Steps end with a block, so that no block is written twice. */
+static void writer_begin_step(struct disk_step *step)
+{
+    struct writing *w = container_of(step, struct writing, step);
+    uint64_t at = w->at + w->moved;
+    bool is_last = w->moved + step->len == w->data.iov_len;
+    w->piece.iov_base = (uint8_t *)w->data.iov_base + w->moved;
+    w->piece.iov_len = step->len - (is_last ? 0 : (at + step->len) % FILE_BLOCK);
+    check(w->piece.iov_len > 0);
+    (w->through ? disk_write_through : disk_write_past_cache)(
+        w->log->store->loop, &w->req, files_of(w->segment), &w->piece, at,
+        w->moved == 0 ? writer_fill : NULL, writer_step_ended);
+}
 
 static void writer_write_entries(struct writing *w)
 {
@@ -174,19 +260,17 @@ static void writer_write_entries(struct writing *w)
         end_writing(w);
         return;
     }
-    size_t step = governor_write_step(&store->governor, loop_now_ns(store->loop));
-    if (w->direct_until > 0 && w->data.iov_len < store->config.sync_batch_bytes) {
-        sync_batch_add(&store->writer.batch, &w->part, files_of(w->segment), &w->data, w->at, step,
-                       w->alone, writer_wrote_part);
-    } else if (w->direct_until > 0) {
-        disk_write_durably(store->loop, &w->req, files_of(w->segment), &w->data, w->at, step,
-                           writer_wrote);
-    } else if (w->through) {
-        disk_write_through(store->loop, &w->req, files_of(w->segment), &w->data, w->at, step,
-                           writer_wrote);
-    } else {
+    if (w->direct_until == 0 && !w->through) { /* it stays in the page cache */
+        writer_fill(&w->req);
         disk_write(store->loop, &w->req, files_of(w->segment), &w->data, 1, w->at, writer_wrote);
+        return;
     }
+    if (writer_shares_sync(w)) {
+        sync_batch_add(&store->writer.batch, &w->part, files_of(w->segment), w->alone,
+                       writer_wrote_part);
+    }
+    w->step = (struct disk_step){ .io = IO_SEGMENT_WRITES, .begin = writer_begin_step };
+    writer_queue_step(w);
 }
 
 /* Has the next checkpoint sync the log's directory. */
@@ -377,7 +461,7 @@ static bool lies_in_place(struct writing *w)
 }
 
 /* Copies the entries into one buffer, aligned as in the file, so that they can bypass the page
- * cache. */
+ * cache. Long entries are left to writer_fill(). */
 static void copy_together(struct writing *w)
 {
     const struct tail *tail = &w->log->tail;
@@ -387,13 +471,22 @@ static void copy_together(struct writing *w)
     for (uint64_t i = tail->written; left > 0; i++, skip = 0) {
         const struct tail_entry *entry = tail_entry(tail, i);
         size_t len = entry->len - skip;
-        memcpy(to, entry_data(entry) + skip, len);
+        if (len < DEFERRED_COPY_MIN) {
+            memcpy(to, entry_data(entry) + skip, len);
+        } else {
+            w->copies = mem_grow(w->copies, &w->cap_copies, w->n_copies + 1, sizeof *w->copies);
+            w->copies[w->n_copies++] = (struct deferred_copy){
+                .to = to,
+                .from = bytes_of(entry_data(entry) + skip, len),
+                .blob = blob_ref(entry->slab->blob),
+            };
+        }
         to += len;
         left -= len;
     }
 }
 
-/* Finds the bytes of the write, and completes the record of a direct one. */
+/* Finds the bytes of the write, and the rest that the record of a direct one holds. */
 static void gather(struct writing *w)
 {
     const struct tail *tail = &w->log->tail;
@@ -404,7 +497,6 @@ static void gather(struct writing *w)
         }
         size_t rest = w->run.len - w->run.inside;
         const uint8_t *end = (uint8_t *)w->data.iov_base + w->data.iov_len;
-        w->run.crc = journal_run_crc(bytes_of(end - w->run.len, w->run.len));
         w->rest = bytes_of(end - rest, rest);
         w->data.iov_len -= rest;
         check((w->at + w->data.iov_len) % FILE_BLOCK == 0); /* P3 */
@@ -434,7 +526,7 @@ void writer_start(struct log *log, bool alone)
     if (w->direct_until == 0) {
         w->through = write_back_begin(store, w->segment, w->charged);
     }
-    governor_begin(&store->governor, IO_SEGMENT_WRITES, w->charged);
+    governor_begin_write(&store->governor, w->charged);
     if (log->has_dir) {
         open_segment(w);
     } else {
@@ -449,8 +541,7 @@ void writer_start(struct log *log, bool alone)
 /* A direct append may also wait behind other logs' writes that use up the governor's limit. */
 uint64_t writer_direct_pending_ns(const struct store *store)
 {
-    bool all_wait =
-        store->slabs.unrecorded_bytes > 0 && !governor_admits(&store->governor, IO_SEGMENT_WRITES);
+    bool all_wait = store->slabs.unrecorded_bytes > 0 && !governor_admits_write(&store->governor);
     list_each (link, (struct list *)&store->writer.writing) {
         const struct writing *w = container_of(link, struct writing, link);
         if (all_wait || writer_has_direct(w->log)) {

@@ -21,7 +21,7 @@ enum write_state {
     WRITE_AGING,     /* they may wait */
     WRITE_READY,     /* to be written as soon as possible */
     WRITE_GATHERING, /* the same, after the sync batch in flight */
-    WRITE_PACED,     /* the same, when the window of write-back has room */
+    WRITE_PACED,     /* the same, when the pace of write-back allows it */
     WRITE_BUSY,      /* a write is in flight */
     WRITE_STUCK,     /* a write failed for lack of space; it will be repeated */
 };

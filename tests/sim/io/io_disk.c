@@ -22,8 +22,8 @@ struct disk_op {
     const struct iovec *iov;
     struct iovec single; /* of a read */
     unsigned n;
-    bool durably; /* write: whatever the file is */
-    bool through; /* write: also writes back the file, which makes nothing durable */
+    bool past_cache; /* write: goes to the drive at once, which makes nothing durable */
+    bool through;    /* write: also writes back the file, which makes nothing durable */
     uint64_t at;
     char *path;
     unsigned flags;
@@ -75,7 +75,8 @@ static int64_t do_write(struct disk_op *op)
     uint64_t at = op->at;
     int err = 0;
     for (unsigned i = 0; i < op->n && err == 0; i++) {
-        err = file_write_now(op->file, op->iov[i].iov_base, op->iov[i].iov_len, at, op->durably);
+        err = file_write_now(op->file, op->iov[i].iov_base, op->iov[i].iov_len, at,
+                             op->file->durable);
         at += op->iov[i].iov_len;
     }
     struct drive *drive = &op->loop->machine->drive;
@@ -178,7 +179,7 @@ static unsigned cap(const struct loop *loop, enum lane lane)
 {
     static const unsigned CAPS[][2] = {
         [LOOP_URING] = { [LANE_DISK] = 48, [LANE_DURABLE] = 128 },
-        [LOOP_THREADS] = { [LANE_DISK] = 6, [LANE_DURABLE] = 128 },
+        [LOOP_THREADS] = { [LANE_DISK] = 16, [LANE_DURABLE] = 128 },
     };
     return CAPS[loop->backend][lane];
 }
@@ -187,7 +188,8 @@ static unsigned cap(const struct loop *loop, enum lane lane)
  * cache, and do not count. */
 static uint64_t queue_write(struct drive *drive, const struct disk_op *op)
 {
-    if (drive->faults.bytes_per_s == 0 || !op->durably) {
+    if (drive->faults.bytes_per_s == 0 || op->kind != DISK_WRITE ||
+        !(op->file->durable || op->past_cache)) {
         return 0;
     }
     drive->busy_until_ns = max_u64(drive->busy_until_ns, world->now_ns) +
@@ -323,48 +325,43 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
     start(op);
 }
 
-static void start_write(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *iov, unsigned n, uint64_t at, bool durably,
-                        disk_done *done)
+static void plan_write(struct loop *loop, struct disk_request *req, struct file *file,
+                       const struct iovec *iov, unsigned n, uint64_t at, disk_fill *fill,
+                       disk_done *done)
 {
     struct disk_op *op = new_op(loop, DISK_WRITE, req, done);
     op->file = file;
     op->iov = iov;
     op->n = n;
     op->at = at;
-    op->durably = durably;
     check_aligned(file, iov, n, at);
-    start(op);
+    if (fill != NULL) {
+        fill(req);
+    }
 }
 
 void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
                 const struct iovec *iov, unsigned n, uint64_t at, disk_done *done)
 {
-    start_write(loop, req, file, iov, n, at, file->durable, done);
+    plan_write(loop, req, file, iov, n, at, NULL, done);
+    start(req->op);
 }
 
 void disk_write_through(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
+                        const struct iovec *piece, uint64_t at, disk_fill *fill, disk_done *done)
 {
-    check(step % FILE_BLOCK == 0);
-    start_write(loop, req, file, piece, 1, at, false, done);
+    plan_write(loop, req, file, piece, 1, at, fill, done);
     req->op->through = true;
+    start(req->op);
 }
 
 void disk_write_past_cache(struct loop *loop, struct disk_request *req, struct file *file,
-                           const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
+                           const struct iovec *piece, uint64_t at, disk_fill *fill, disk_done *done)
 {
-    check(step % FILE_BLOCK == 0);
     check((uintptr_t)piece->iov_base % FILE_BLOCK == at % FILE_BLOCK);
-    start_write(loop, req, file, piece, 1, at, false, done);
-}
-
-void disk_write_durably(struct loop *loop, struct disk_request *req, struct file *file,
-                        const struct iovec *piece, uint64_t at, size_t step, disk_done *done)
-{
-    check(step % FILE_BLOCK == 0);
-    check((uintptr_t)piece->iov_base % FILE_BLOCK == at % FILE_BLOCK);
-    start_write(loop, req, file, piece, 1, at, true, done);
+    plan_write(loop, req, file, piece, 1, at, fill, done);
+    req->op->past_cache = true;
+    start(req->op);
 }
 
 void disk_sync(struct loop *loop, struct disk_request *req, struct file *file, disk_done *done)

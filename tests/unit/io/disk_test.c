@@ -6,6 +6,7 @@
 #include "mounts.h"
 
 #include <chronik/io/disk.h>
+#include <chronik/io/page_cache.h>
 #include <chronik/io/job.h>
 #include <chronik/io/timer.h>
 #include <dirent.h>
@@ -254,8 +255,7 @@ static void a_write_may_go_past_the_page_cache(void **state)
             data[i] = expected[at + i] = (uint8_t)((at + i) * 7 / 5);
         }
         struct iovec piece = { data, LEN };
-        size_t step = at / LEN * 8 * FILE_BLOCK;
-        assert_int_equal(AWAIT(c, disk_write_past_cache, file, &piece, at, step), 0);
+        assert_int_equal(AWAIT(c, disk_write_past_cache, file, &piece, at, NULL), 0);
         assert_int_equal(file_size(file), at + LEN);
     }
     if (knows_o_direct(c->dir)) {
@@ -263,6 +263,10 @@ static void a_write_may_go_past_the_page_cache(void **state)
     }
     assert_int_equal(AWAIT(c, disk_read, file, back, ALL, 0), ALL);
     assert_memory_equal(back, expected, ALL);
+    if (page_cache_has(file, 0, 1)) { /* Linux tells */
+        assert_true(page_cache_has(file, 1, ALL - 1));
+        assert_false(page_cache_has(file, 1, MIB(4)));
+    }
     disk_close(c->loop, file);
     free(expected);
     free(memory);
@@ -302,7 +306,7 @@ static void the_loops_thread_leaves_every_transfer_to_others(void **state)
     uint64_t before = moved_by_this_thread();
     assert_int_equal(write_one(c, journal, data, LEN, 0), 0);
     assert_int_equal(write_one(c, segment, data, LEN, 0), 0);
-    assert_int_equal(AWAIT(c, disk_write_past_cache, segment, &piece, LEN, 0), 0);
+    assert_int_equal(AWAIT(c, disk_write_past_cache, segment, &piece, LEN, NULL), 0);
     assert_int_equal(AWAIT(c, disk_sync, segment), 0);
     forget_pages(other);
     assert_int_equal(AWAIT(c, disk_read, segment, data, LEN, 0), LEN);

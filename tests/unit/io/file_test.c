@@ -197,33 +197,6 @@ static void a_short_write_goes_on(void **state)
     free(path);
 }
 
-/* Small writes of others have their turn between two steps. */
-static void what_goes_past_the_cache_is_offered_in_steps(void **state)
-{
-    static const size_t STEPS[] = { 8 * FILE_BLOCK, 8 * FILE_BLOCK, 4 * FILE_BLOCK, 100 };
-    static char bytes[20 * FILE_BLOCK + 100];
-    char *path = in(state, "a");
-    struct iovec piece = { bytes, sizeof bytes };
-    struct transfer t;
-    struct file *file;
-    assert_int_equal(file_open(path, FILE_WRITE | FILE_CREATE, &file), 0);
-    transfer_start(&t, &piece, 1, FILE_BLOCK);
-    transfer_past_cache(&t, file, true, STEPS[0]);
-    bool is_direct = t.direct_fd >= 0;
-    for (size_t i = 0; is_direct && i < countof(STEPS); i++) {
-        unsigned n;
-        assert_int_equal(transfer_offer(&t, &n)->iov_len, STEPS[i]);
-        transfer_advance(&t, STEPS[i]);
-    }
-    assert_true(!is_direct || transfer_complete(&t));
-    transfer_through_cache(&t);
-    file_close(file);
-    free(path);
-    if (!is_direct) {
-        test_skip("this file system takes no direct writes");
-    }
-}
-
 static void room_is_set_aside_behind_a_file_without_changing_its_size(void **state)
 {
     char *path = in(state, "a");
@@ -400,7 +373,6 @@ int main(void)
         WITH_DIR(a_full_disk_is_an_error_of_the_write),
         cmocka_unit_test(a_pipe_is_loaded_whole),
         WITH_DIR(a_short_write_goes_on),
-        WITH_DIR(what_goes_past_the_cache_is_offered_in_steps),
         WITH_DIR(room_is_set_aside_behind_a_file_without_changing_its_size),
         WITH_DIR(files_are_loaded_whole_or_not_at_all),
         WITH_DIR(replacing_leaves_one_file_with_the_new_content),

@@ -1,4 +1,5 @@
 chronik_test(storage/compaction_test USES chronik_storage)
+chronik_test(storage/disk_window_test USES chronik_storage)
 chronik_test(storage/epochs_test USES chronik_storage)
 chronik_test(storage/files_test USES chronik_storage)
 chronik_test(storage/governor_test USES chronik_storage)
@@ -19,6 +20,7 @@ target_link_options(storage-depth_test PRIVATE
                     -Wl,--wrap=disk_write,--wrap=file_is_direct,--wrap=offload_start)
 target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
+target_link_options(storage-read_test PRIVATE -Wl,--wrap=page_cache_has)
 target_link_options(storage-reclaim_test PRIVATE
                     -Wl,--wrap=file_truncate,--wrap=dir_sync,--wrap=file_remove)
 target_link_options(storage-snapshots_test PRIVATE -Wl,--wrap=file_replace)

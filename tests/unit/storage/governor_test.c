@@ -1,4 +1,4 @@
-/* The disk governor: the limits of segment I/O, and the rate of copies. */
+/* The disk governor: the memory of writes, and the rate of copies. */
 #include "storage/governor.h"
 #include "../../support/test.h"
 
@@ -14,34 +14,42 @@ static void write_small(struct governor *g, unsigned n, uint64_t ns)
 static struct governor quiet_at(uint64_t ns)
 {
     struct governor g;
-    governor_init(&g);
+    governor_init(&g, KIB(256), MIB(8));
     write_small(&g, 100, ns);
     return g;
 }
 
-static void slow_writes_do_not_change_the_limits(void **state)
+static void writes_stay_within_their_memory(void **state)
 {
     struct governor g = quiet_at(NS_PER_MS);
     (void)state;
-    for (enum io_class io = 0; io < IO_CLASSES; io++) {
-        governor_begin(&g, io, g.limit[io] - 1);
-        write_small(&g, 100, 100 * NS_PER_MS);
-        assert_true(governor_admits(&g, io));
-        governor_begin(&g, io, 1);
-        assert_false(governor_admits(&g, io));
-        governor_end(&g, io, 1);
-        assert_true(governor_admits(&g, io));
-    }
+    governor_begin_write(&g, MIB(8) - 1);
+    assert_true(governor_admits_write(&g));
+    governor_begin_write(&g, 1);
+    assert_false(governor_admits_write(&g));
+    governor_end_write(&g, 1);
+    assert_true(governor_admits_write(&g));
+}
+
+static void a_slow_disk_has_fewer_writes_waiting(void **state)
+{
+    struct governor g;
+    (void)state;
+    governor_init(&g, KIB(256), MIB(64));
+    governor_begin_write(&g, MIB(8));
+    assert_true(governor_admits_write(&g));
+    g.window.bytes = g.window.least;
+    assert_false(governor_admits_write(&g));
 }
 
 static void latency_beside_segment_io_is_not_the_quiet_latency(void **state)
 {
     struct governor g = quiet_at(NS_PER_MS);
     (void)state;
-    governor_begin(&g, IO_SEGMENT_READS, 1);
+    governor_begin_write(&g, 1);
     write_small(&g, 100, 10 * NS_PER_MS);
     assert_int_equal(g.small.quiet_ns, NS_PER_MS);
-    governor_end(&g, IO_SEGMENT_READS, 1);
+    governor_end_write(&g, 1);
     write_small(&g, 100, 10 * NS_PER_MS);
     assert_true(g.small.quiet_ns > 9 * NS_PER_MS);
     assert_int_equal(g.small.total.n, 300);
@@ -58,12 +66,9 @@ static void a_small_append_counts_until_it_is_durable(void **state)
     now += 10 * NS_PER_S;
     governor_durable(&g, 6, now);
     assert_false(governor_is_idle(&g, now));
-    assert_true(governor_write_step(&g, now) > 0);
     governor_durable(&g, 8, now);
-    assert_true(governor_write_step(&g, now + NS_PER_MS) > 0);
     assert_false(governor_is_idle(&g, now + 100 * NS_PER_MS));
     assert_true(governor_is_idle(&g, now + NS_PER_S));
-    assert_int_equal(governor_write_step(&g, now + NS_PER_S), 0);
 }
 
 /* ---- copies -----------------------------------------------------------------------------------*/
@@ -129,7 +134,8 @@ static void a_new_node_learns_what_its_disk_can(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(slow_writes_do_not_change_the_limits),
+        cmocka_unit_test(writes_stay_within_their_memory),
+        cmocka_unit_test(a_slow_disk_has_fewer_writes_waiting),
         cmocka_unit_test(latency_beside_segment_io_is_not_the_quiet_latency),
         cmocka_unit_test(a_small_append_counts_until_it_is_durable),
         cmocka_unit_test(copies_slow_down_while_small_writes_are_slow),

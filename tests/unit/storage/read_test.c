@@ -110,11 +110,22 @@ static void a_read_goes_on_from_segments_into_the_tail(void **state)
     fixture_close(fx);
 }
 
+static bool all_is_cached;
+
+bool __wrap_page_cache_has(const struct file *file, uint64_t at, uint64_t len);
+bool __wrap_page_cache_has(const struct file *file, uint64_t at, uint64_t len)
+{
+    (void)file;
+    (void)at;
+    (void)len;
+    return all_is_cached;
+}
+
 /* Others make small writes, and the window is as small as can be. */
 static void close_window(struct fixture *fx)
 {
     fx->store->governor.small.last_ns = UINT64_MAX / 2;
-    fx->store->governor.limit[IO_SEGMENT_READS] = 1;
+    disk_window_init(&fx->store->governor.window, 2, 2);
 }
 
 static void a_small_window_lets_every_batch_through(void **state)
@@ -140,7 +151,7 @@ static void turn_ended(struct log_read *read, int error)
     struct turns *turns = read->arg;
     assert_int_equal(error, 0);
     assert_int_equal(read->next, read->offset + RECORDS);
-    assert_true(turns->fx->store->governor.in_flight[IO_SEGMENT_READS] <= turns->batch_bytes);
+    assert_true(disk_window_in_flight(&turns->fx->store->governor.window) <= turns->batch_bytes);
     chain_release(&read->batches);
     if (--turns->left == 0) {
         fixture_done(turns->fx, 0);
@@ -167,6 +178,29 @@ static void reads_take_turns_beside_small_writes(void **state)
         assert_int_equal(log_read(fx->log, &reads[i]), -EINPROGRESS);
     }
     fixture_run_done(fx);
+    fixture_close(fx);
+}
+
+static void read_ended(struct log_read *read, int error)
+{
+    fixture_done(read->arg, error);
+}
+
+static void reads_from_the_page_cache_pass_the_window(void **state)
+{
+    struct fixture *fx = *state;
+    struct log_read read = {
+        .below = INT64_MAX, .max_bytes = KIB(1), .done = read_ended, .arg = fx
+    };
+    fill(fx);
+    restart(fx);
+    close_window(fx);
+    all_is_cached = true;
+    assert_int_equal(log_read(fx->log, &read), -EINPROGRESS);
+    fixture_run_done(fx);
+    all_is_cached = false;
+    assert_true(read.next > RECORDS); /* the window would have shortened it to one batch */
+    chain_release(&read.batches);
     fixture_close(fx);
 }
 
@@ -444,6 +478,7 @@ int main(void)
         BOTH_BACKENDS(a_read_goes_on_from_segments_into_the_tail),
         BOTH_BACKENDS(a_small_window_lets_every_batch_through),
         BOTH_BACKENDS(reads_take_turns_beside_small_writes),
+        BOTH_BACKENDS(reads_from_the_page_cache_pass_the_window),
         BOTH_BACKENDS(reads_outside_the_log_are_refused),
         BOTH_BACKENDS(a_batch_larger_than_a_read_is_read_as_a_whole),
         BOTH_BACKENDS(a_cancelled_read_is_not_reported),

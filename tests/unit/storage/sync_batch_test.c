@@ -5,7 +5,7 @@
 #include <chronik/io/file.h>
 #include <errno.h>
 
-enum { FILES = 3, LEN = 8192 };
+enum { FILES = 3 };
 
 struct fixture {
     struct sync_batch batch;
@@ -33,18 +33,18 @@ static void done(struct sync_batch_write *write, int error)
 
 static void each_file_has_a_result_of_its_own(void **state)
 {
-    static uint8_t block[LEN];
-    static const char *const PATHS[FILES] = { "/dev/null", "/dev/full", "/dev/null" };
-    const struct iovec piece = { block, sizeof block };
     struct fixture fx = { .done = 0 };
     struct loop *loop;
     (void)state;
     assert_int_equal(loop_new(LOOP_AUTO, &loop), 0);
     sync_batch_init(&fx.batch, loop, ended);
     for (unsigned i = 0; i < FILES; i++) {
-        assert_int_equal(file_open(PATHS[i], FILE_WRITE, &fx.files[i]), 0);
-        sync_batch_add(&fx.batch, &fx.writes[i], fx.files[i], &piece,
-                       (uint64_t)((uintptr_t)block % FILE_BLOCK), 0, false, done);
+        assert_int_equal(file_open("/dev/null", FILE_WRITE, &fx.files[i]), 0);
+        sync_batch_add(&fx.batch, &fx.writes[i], fx.files[i], false, done);
+    }
+    for (unsigned i = 0; i < FILES; i++) {
+        assert_int_equal(fx.batch.n_syncing, 0);
+        sync_batch_written(&fx.writes[i], i == 1 ? -ENOSPC : 0);
     }
     assert_true(sync_batch_is_busy(&fx.batch));
     loop_run(loop);
