@@ -53,9 +53,15 @@ MUTANTS = {
     ),
     "hidden-replicated-records-are-deleted-without-a-release (H6)": (
         HIDING,
-        "return p->isr.n_followers > 0 && log_visible_start",
-        "return p->isr.n_followers > 9 && log_visible_start",
+        "h->move != HIDING_SHOWS && hiding_is_alone(p);",
+        "h->move != HIDING_SHOWS;",
         "scripted", "a_full_isolated_leader_keeps_hidden_records",
+    ),
+    "hidden-replicated-trim-deletes-at-once (H6)": (
+        HIDING,
+        ": has_no_grace && hiding_metadata(p)->n_steps == 0;",
+        ": has_no_grace || is_urgent;",
+        "scripted", "a_full_leader_releases_before_it_deletes",
     ),
     "hidden-nearly-full-disk-keeps-files (H6)": (
         "src/storage/truncate/log_ops.c",

@@ -215,10 +215,10 @@ static bool hiding_disk_is_full(struct store *store)
     return store_is_full(store) || (space.total > 0 && space.available < space.reserved + slack);
 }
 
-/* Returns true if another replica could lead and show records that this leader has deleted. */
-static bool hiding_needs_release(const struct partition *p)
+/* Any other replica could lead next, and show records that this leader has deleted by itself. */
+static bool hiding_is_alone(const struct partition *p)
 {
-    return p->isr.n_followers > 0 && log_visible_start(p->log) > hiding_restorable_start(p);
+    return p->isr.n_followers == 0;
 }
 
 /* Returns the log start that the replica may move to now. A full disk may keep the metadata from
@@ -231,7 +231,7 @@ static int64_t hiding_deletable_end(const struct hiding *h)
     struct partition *p = h->partition;
     bool is_urgent = remote_range(p->remote) == NULL && hiding_disk_is_full(h->store);
     if (p->role == PARTITION_LEADER) {
-        is_urgent &= h->move != HIDING_SHOWS && !hiding_needs_release(p);
+        is_urgent &= h->move != HIDING_SHOWS && hiding_is_alone(p);
         return is_urgent ? hiding_released(h) : hiding_restorable_start(p);
     }
     bool may_go_ahead = p->role == PARTITION_FOLLOWER && p->following.discard.op == NULL;
@@ -355,9 +355,11 @@ void hidden_logs_release(struct replicas *r)
 
 bool hidden_hide(struct partition *p, int64_t offset, int64_t since_ms)
 {
+    bool has_no_grace = kept_records_ends_ms(p, 0, NULL) == 0;
     bool is_urgent = hiding_disk_is_full(log_store(p->log)) && !partition_needs_bucket(p);
-    if ((is_urgent || kept_records_ends_ms(p, 0, NULL) == 0) && !hidden_is_held(p) &&
-        !hiding_needs_release(p)) {
+    bool deletes = hiding_is_alone(p) ? has_no_grace || is_urgent
+                                      : has_no_grace && hiding_metadata(p)->n_steps == 0;
+    if (deletes && !hidden_is_held(p)) {
         return false;
     }
     offset = min_i64(offset, p->high_watermark); /* a new leader's may lag behind the bucket */

@@ -311,6 +311,13 @@ static void step_write_much(struct life *life, const struct node *node)
     life->plan.producers[0].bytes_max = 300;
 }
 
+static void step_measure(struct node *node, struct store *store)
+{
+    struct machine *was = machine_enter(&node->machine);
+    room_return(store, 0);
+    machine_leave(was);
+}
+
 /* Another program fills the node's disk. Appends then wait for the space of the records below
  * `end`, and none is refused. */
 static void step_fill_beside_appends(struct life *life, struct node *node, int64_t end)
@@ -361,9 +368,7 @@ static void a_trim_frees_a_nearly_full_disk(struct life *life)
     struct store *store = log_store(replica_on(life->nodes, "t0")->log);
     step_write_much(life, life->nodes);
     step_fill_disk(life->nodes, room_kept(store) + KIB(600));
-    step_write(life, -1);
-    step_sleep(1100);
-    step_write(life, -1); /* the disk is measured */
+    step_measure(life->nodes, store);
     AWAIT(store->space.check == NULL);
     uint64_t room = drive_room(drive);
     step_trim(life, life->nodes);
@@ -382,15 +387,30 @@ static void a_full_isolated_leader_keeps_hidden_records(struct life *life)
     step_trim(life, leader);
     step_isolate(life, leader, true);
     step_fill_disk(leader, room_kept(store) - 2000);
-    struct machine *was = machine_enter(&leader->machine);
-    room_return(store, 0); /* measures the disk */
-    machine_leave(was);
+    step_measure(leader, store);
     AWAIT(store_is_full(store));
     EXPECT(replicas_may_delete(p->replicas));
     AWAIT(!replicas_hold_lease(p->replicas));
     EXPECT(log_start_offset(p->log) == 0);
     leader->machine.drive.taken = 0;
     step_isolate(life, leader, false);
+}
+
+/* H6. If the leader failed after a deletion of its own, its successor would hide the records for
+ * the repeated trim, and could show them. */
+static void a_full_leader_releases_before_it_deletes(struct life *life)
+{
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(leader, "t0");
+    struct store *store = log_store(p->log);
+    step_write_much(life, leader);
+    step_fill_disk(leader, room_kept(store) - 2000);
+    step_measure(leader, store);
+    AWAIT(store_is_full(store));
+    int64_t end = step_trim(life, leader);
+    AWAIT_WITHIN(5000, log_start_offset(p->log) == end && !store_is_full(store));
+    EXPECT(image_hidden_of(partition_metadata(p))->released == end);
+    leader->machine.drive.taken = 0;
 }
 
 const struct scenario HIDDEN_SCENARIOS[] = {
@@ -439,5 +459,9 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .n_nodes = 3,
       .topic_configs = "internal.segment.bytes=100000",
       .run = a_full_isolated_leader_keeps_hidden_records },
+    { .name = "a_full_leader_releases_before_it_deletes",
+      .n_nodes = 3,
+      .topic_configs = "internal.segment.bytes=100000",
+      .run = a_full_leader_releases_before_it_deletes },
     { 0 },
 };
