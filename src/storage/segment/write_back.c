@@ -20,12 +20,23 @@ bool write_back_is_behind(const struct store *store)
     return write_back_backlog(store) > allowance || write_back_is_far_behind(store);
 }
 
+static bool write_back_is_urgent(const struct store *store)
+{
+    return store->space.want_room || store->direct.has_waited || store->state == STORE_CLOSING ||
+           write_back_is_far_behind(store);
+}
+
 bool write_back_may_begin(const struct store *store)
 {
-    bool is_awaited =
-        store->space.want_room || store->direct.has_waited || store->state == STORE_CLOSING;
-    return store->writer.back.in_flight < store->governor.window.bytes || is_awaited ||
-           write_back_is_far_behind(store);
+    return store->writer.back.in_flight < store->config.write_back_bytes ||
+           write_back_is_urgent(store);
+}
+
+uint64_t write_back_step(const struct store *store, uint64_t len)
+{
+    uint64_t step = store->governor.window.least;
+    bool is_whole = len <= step + step / 2 || store_is_alone(store) || write_back_is_urgent(store);
+    return is_whole ? len : step;
 }
 
 /* ---- dirty pages ------------------------------------------------------------------------------*/

@@ -6,8 +6,9 @@
  *
  * - The backlog is the journalled bytes of all tails that are not in a segment. While it exceeds
  *   its allowance, the log that has waited longest is written.
- * - A write begins when less than the disk window (disk_window.h) is being written back. It begins
- *   at once if something waits for it, or if the backlog exceeds a quarter of the tails' memory.
+ * - A write begins when less than a piece is in flight. Beside small appends, it goes to the disk a
+ *   piece at a time. Write-back uses the whole disk window (disk_window.h) only if something waits
+ *   for it, or if the backlog exceeds a quarter of the tails' memory.
  * - A write goes through the page cache to the disk. Only a write that is too short to be worth a
  *   disk operation leaves dirty pages, and the dirty bytes of the whole store are bounded.
  *
@@ -34,6 +35,9 @@ bool write_back_is_behind(const struct store *store);
 
 /* Returns true if another write may begin. */
 bool write_back_may_begin(const struct store *store);
+
+/* Returns the length of the next step of a write that has `len` bytes left. */
+uint64_t write_back_step(const struct store *store, uint64_t len);
 
 /* Counts a write of `len` bytes. Returns true if the write has to go through to the disk. */
 bool write_back_begin(struct store *store, const struct segment *segment, uint64_t len);

@@ -213,7 +213,8 @@ static bool writer_shares_sync(const struct writing *w)
 static void writer_queue_step(struct writing *w)
 {
     struct store *store = w->log->store;
-    w->step.len = w->data.iov_len - w->moved;
+    uint64_t left = w->data.iov_len - w->moved;
+    w->step.len = w->through ? write_back_step(store, left) : left;
     disk_window_add(&store->governor.window, &w->step, w->moved > 0);
     store_pump_disk(store);
 }
