@@ -204,6 +204,28 @@ static void reads_from_the_page_cache_pass_the_window(void **state)
     fixture_close(fx);
 }
 
+static bool first_batch_is_shared(struct fixture *fx)
+{
+    struct log_read read = { .below = INT64_MAX, .at_least_one = true };
+    const struct tail *tail = &fx->log->tail;
+    assert_int_equal(log_read(fx->log, &read), 0);
+    bool is_shared = read.batches.slices[0].bytes.data == entry_data(tail_entry(tail, tail->first));
+    chain_release(&read.batches);
+    return is_shared;
+}
+
+static void a_short_result_is_copied_only_when_readers_hold_much_memory(void **state)
+{
+    struct fixture *fx = *state;
+    fixture_open(fx);
+    assert_int_equal(fixture_append(fx, fx->log, 0, 1, KIB(15)), 0);
+    assert_true(first_batch_is_shared(fx));
+    struct blob *held = recycler_get(fx->store->recycler, 2 * fx->store->slabs.budget);
+    assert_false(first_batch_is_shared(fx));
+    blob_unref(held);
+    fixture_close(fx);
+}
+
 static void reads_outside_the_log_are_refused(void **state)
 {
     struct fixture *fx = *state;
@@ -479,6 +501,7 @@ int main(void)
         BOTH_BACKENDS(a_small_window_lets_every_batch_through),
         BOTH_BACKENDS(reads_take_turns_beside_small_writes),
         BOTH_BACKENDS(reads_from_the_page_cache_pass_the_window),
+        BOTH_BACKENDS(a_short_result_is_copied_only_when_readers_hold_much_memory),
         BOTH_BACKENDS(reads_outside_the_log_are_refused),
         BOTH_BACKENDS(a_batch_larger_than_a_read_is_read_as_a_whole),
         BOTH_BACKENDS(a_cancelled_read_is_not_reported),
