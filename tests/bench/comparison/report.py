@@ -57,7 +57,8 @@ def figures_of(workload):
         else:
             title, unit = rest[:2]
             found[key] = Figure(title, unit, 1e-3 if key.endswith("_us") and unit == "ms" else 1,
-                                unit.endswith("/s") or any(m.more_is_better for m in marks), marks)
+                                unit.endswith(("/s", "/trip")) or
+                                any(m.more_is_better for m in marks), marks)
     return found
 
 

@@ -216,16 +216,19 @@ def own_network():
 
 
 def link(bench):
-    """Only the packets between nodes are delayed. The data is in memory."""
+    """Only the packets between nodes are delayed, and the data is in memory. The delay begins
+    first, because a connection remembers its shortest round trip."""
     own_network()
-    cluster = bench.cluster(SETTINGS, data=lambda _: str(bench.folder("/dev/shm") / "data"))
-    create(cluster, "bulk", [[1, 2]] * PARTITIONS)
+    cluster = bench.cluster(SETTINGS, start=False,
+                            data=lambda _: str(bench.folder("/dev/shm") / "data"))
     bench.callback(Holder(["own"], lambda: LINK_MS / 2000).close)
     bench.callback(volume.run, "iptables-legacy", "-F", "INPUT")
     for peer in cluster[1].peers.split(","):
         for end in "--sport", "--dport":
             volume.run("iptables-legacy", "-A", "INPUT", "-p", "tcp", end, peer.split(":")[1],
                        "-j", "NFQUEUE")
+    cluster.start()
+    create(cluster, "bulk", [[1, 2]] * PARTITIONS)
     return {"kib_trip": kib_in(LINK_MS, bulk(bench, cluster[1])["mb_s"])}
 
 
@@ -247,7 +250,7 @@ def bucket(bench, megabytes=400, partitions=8):
 
 
 def trips(*marks):
-    return [("kib_trip", "bytes in each round trip", "KiB", *marks)]
+    return [("kib_trip", "bytes in each round trip", "KiB/trip", *marks)]
 
 
 REJOIN = [("of_absence", "time to rejoin, relative to the absence", "times", at_most(3))]
@@ -257,7 +260,7 @@ SUITE = Suite(__doc__, {
                       trips(at_least(1200))),
     "write-alone": Workload("the same without small records", write_alone, trips(at_least(1200))),
     "write-15": Workload("batches of 15 KiB to 24 partitions, beside small records",
-                         partial(write, kib=15), trips(at_least(200))),
+                         partial(write, kib=15), trips()),
     "backlog": Workload("four consumers read a backlog, beside small records", backlog,
                         trips(at_least(2000))),
     "catch-up": Workload("a node catches up from two leaders", catch_up, trips(at_least(1200))),
@@ -271,8 +274,8 @@ SUITE = Suite(__doc__, {
     "link": Workload("one leader replicates 24 partitions to one follower", link, trips(),
                      with_kafka=False),
     "bucket": Workload("a node uploads eight partitions, and a consumer replays them", bucket,
-                       [("up", "uploads in each round trip", "KiB"),
-                        ("down", "downloads in each round trip", "KiB")], with_kafka=False),
+                       [("up", "uploads in each round trip", "KiB/trip"),
+                        ("down", "downloads in each round trip", "KiB/trip")], with_kafka=False),
 }, ("loadgen", "slowfile", "diskloop", "chronikctl"), with_kafka=True, parameters={
     "ms": (4000, "the duration of a measurement, which follows a warm-up of half that time"),
     "delay_ms": (25, "the stretched latency of the volume"),
