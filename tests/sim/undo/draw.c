@@ -165,12 +165,15 @@ static int64_t draw_first_young(const struct draw *d, int64_t retention_ms)
     return i;
 }
 
-/* Returns true if compaction has put both offsets into one segment of the leader. */
+/* Returns true if compaction has made the leader's segment at `start` young. That segment has the
+ * offset `young` too, or it has no record, so that its last append dates it. */
 static bool draw_is_merged(const struct draw *d, int64_t start, int64_t young)
 {
     const struct node *leader = node_in_role(d->life, DRAW_TOPIC, PARTITION_LEADER);
     const struct log *log = leader != NULL ? replica_on(leader, DRAW_TOPIC)->log : NULL;
-    return log != NULL && log_start_freeing(log, log_size_below(log, start) + 1) > young;
+    uint32_t i = 0;
+    const struct segment *segment = log != NULL ? log_segment_of(log, start, &i) : NULL;
+    return segment != NULL && (log_segment_end(log, i) > young || segment->max_timestamp < 0);
 }
 
 static void draw_set_retention(struct draw *d, const char *value)

@@ -185,10 +185,10 @@ static bool call_drop_on(struct draw *d, unsigned node, int8_t listing)
                                                       .action = STRAY_DROP,
                                                       .topic = text_of("") };
             bool is_elsewhere = in->strays[i].leader >= 0 && in->strays[i].leader != (int)node + 1;
+            is_clean &= !text_is(in->strays[i].topic, DRAW_TOPIC);
             if (text_is(in->strays[i].topic, DRAW_TOPIC) && !is_elsewhere) {
                 note("the operator drops %.*s", TEXT_ARG(drop.path));
                 draw_call(&d->client, node, &wire_alter_stray, 1, &drop);
-                is_clean = false;
             }
         }
         request.directory = in->directory;
@@ -197,14 +197,17 @@ static bool call_drop_on(struct draw *d, unsigned node, int8_t listing)
     return is_clean;
 }
 
+/* The leader may change between two nodes' answers, so one whole round has to find nothing. */
 void draw_drop(struct draw *d)
 {
-    for (unsigned i = 0; i < d->life->plan.n_nodes; i++) {
-        for (uint64_t since_ns = world->now_ns;; call_repeat(since_ns, "the drop")) {
-            if (d->life->nodes[i].away ||
-                (call_drop_on(d, i, 0) && call_drop_on(d, i, STRAY_LISTS_RANGES))) {
-                break;
-            }
+    for (uint64_t since_ns = world->now_ns;; call_repeat(since_ns, "the drop")) {
+        bool is_clean = true;
+        for (unsigned i = 0; i < d->life->plan.n_nodes; i++) {
+            is_clean &= d->life->nodes[i].away ||
+                        (call_drop_on(d, i, 0) && call_drop_on(d, i, STRAY_LISTS_RANGES));
+        }
+        if (is_clean) {
+            return;
         }
     }
 }

@@ -29,7 +29,9 @@ class Drill(Site):
         self.partitions = range(draw.partitions)
         self.is_compacted = draw.topic == "compacted"
         # A marker has the present time, and so keeps its segment of old records for days.
-        self.short_retentions_ms = (7,) if draw.transactions else (7, 7 * DAY_MS, 20 * DAY_MS)
+        # Compaction may replace all old records with new records.
+        is_young = draw.transactions or self.is_compacted
+        self.short_retentions_ms = (7,) if is_young else (7, 7 * DAY_MS, 20 * DAY_MS)
         self.ledger = []
         self.topics = ["t"]  # A consumer has to read all these topics.
         self.first = dict.fromkeys(self.partitions, 0)  # The commands say that the rest is gone.
