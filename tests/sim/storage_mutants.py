@@ -470,4 +470,10 @@ MUTANTS = {
         "(false && log",
         "scripted", "damaged_producer_window",
     ),
+    "checkpoint-is-retried-without-a-pause": (
+        "src/storage/checkpoint/checkpoint.c",
+        "due_ns = has_failed ? c->began_ns + SOON_NS : 0;",
+        "due_ns = has_failed ? c->began_ns : 0;",
+        "scripted", "failed_checkpoints_pause",
+    ),
 }

@@ -73,8 +73,11 @@ static void checkpoint_schedule(struct store *store)
     bool soon = c->requested_soon || c->replayed_bytes >= REPLAYED_BYTES_MAX ||
                 checkpoint_saves_growth(store);
     due_ns = max_u64(soon ? min_u64(due_ns, c->began_ns + SOON_NS) : due_ns, c->next_ns);
-    c->wanted = loop_now_ns(store->loop) >= due_ns || journal_half_full(store->journal) ||
-                direct_needs_checkpoint(store);
+    if (journal_half_full(store->journal) || direct_needs_checkpoint(store)) {
+        bool has_failed = c->running == NULL && c->lsn > c->saved_lsn;
+        due_ns = has_failed ? c->began_ns + SOON_NS : 0;
+    }
+    c->wanted = loop_now_ns(store->loop) >= due_ns;
     if (!c->wanted && (!timer_is_set(&c->timer) || due_ns < c->timer_ns)) {
         c->timer_ns = due_ns;
         timer_set_at(&c->timer, due_ns);

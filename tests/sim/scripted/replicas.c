@@ -159,6 +159,24 @@ static void rejoined_leader_is_deposed(struct life *life)
     producer_finish(producer);
 }
 
+/* The journal is half full, so its store wants a checkpoint at once. */
+static void failed_checkpoints_pause(struct life *life)
+{
+    struct store *store = log_store(replica_on(life->nodes, "t0")->log);
+    struct producer *producer = step_produce(life, -1);
+    AWAIT(store->checkpoints.saved_lsn > 0 && journal_half_full(store->journal));
+    step_fill_disk(life->nodes, 0);
+    unsigned n_attempts = 0;
+    for (uint64_t end_ns = world->now_ns + NS_PER_S, began_ns = 0; world_step(end_ns);) {
+        n_attempts += store->checkpoints.began_ns != began_ns;
+        began_ns = store->checkpoints.began_ns;
+    }
+    EXPECT(journal_half_full(store->journal));
+    EXPECT(n_attempts <= 50);
+    life->nodes->machine.drive.taken = 0;
+    producer_finish(producer);
+}
+
 const struct scenario REPLICA_SCENARIOS[] = {
     { "stray_on_full_disk", .run = stray_on_full_disk },
     { "damaged_uncommitted_batch", .n_nodes = 3, .replication = 2,
@@ -169,5 +187,6 @@ const struct scenario REPLICA_SCENARIOS[] = {
       .topic_configs =
           "remote.storage.enable=true local.retention.bytes=0 internal.segment.bytes=4096",
       .run = late_tiered_replica },
+    { "failed_checkpoints_pause", .run = failed_checkpoints_pause },
     { 0 },
 };
