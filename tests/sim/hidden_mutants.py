@@ -23,8 +23,8 @@ MUTANTS = {
     ),
     "hidden-deleted-without-a-release (H4)": (
         HIDING,
-        "is_urgent ? hiding_released(h) : hiding_restorable_start(p);",
-        "is_urgent ? hiding_released(h) : log_visible_start(p->log);",
+        "        return hiding_restorable_start(p);",
+        "        return log_visible_start(p->log);",
         "scripted", "a_trim_outlives_its_leader",
     ),
     "hidden-follower-awaits-its-leader (H4)": (
@@ -53,8 +53,8 @@ MUTANTS = {
     ),
     "hidden-replicated-records-are-deleted-without-a-release (H6)": (
         HIDING,
-        "h->move != HIDING_SHOWS && hiding_is_alone(p);",
-        "h->move != HIDING_SHOWS;",
+        " || !(hiding_is_alone(p) || hiding_is_ignored(h))) {",
+        ") {",
         "scripted", "a_full_isolated_leader_keeps_hidden_records",
     ),
     "hidden-replicated-trim-deletes-at-once (H6)": (
@@ -62,6 +62,12 @@ MUTANTS = {
         ": has_no_grace && hiding_metadata(p)->n_steps == 0;",
         ": has_no_grace || is_urgent;",
         "scripted", "a_full_leader_releases_before_it_deletes",
+    ),
+    "hidden-trim-awaits-stalled-metadata (H6)": (
+        HIDING,
+        "HIDING_IGNORED_S = 2,",
+        "HIDING_IGNORED_S = 2000,",
+        "scripted", "a_trim_frees_disks_that_stall_the_metadata",
     ),
     "hidden-nearly-full-disk-keeps-files (H6)": (
         "src/storage/truncate/log_ops.c",

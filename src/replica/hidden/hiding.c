@@ -19,6 +19,7 @@ enum {
     HIDING_SPANS = 4,          /* steps in one grace period */
     HIDING_RENEWAL_MS = 60000, /* a younger hold is not renewed */
     HIDING_TIMEOUT_S = 3,
+    HIDING_IGNORED_S = 2,
 };
 
 /* ---- the state --------------------------------------------------------------------------------*/
@@ -106,6 +107,7 @@ void hiding_wake(struct hiding *h)
 static void hiding_end_wishes(struct hiding *h, const struct image_hidden *hidden, bool new_epoch)
 {
     int64_t end = log_hidden_end(h->partition->log);
+    h->proposed_lease_ns = 0;
     if (new_epoch || (h->move == HIDING_HIDES && end >= h->move_to) ||
         (h->move == HIDING_SHOWS && end <= max_i64(h->move_to, hidden->released))) {
         h->move = HIDING_STAYS;
@@ -221,21 +223,33 @@ static bool hiding_is_alone(const struct partition *p)
     return p->isr.n_followers == 0;
 }
 
-/* Returns the log start that the replica may move to now. A full disk may keep the metadata from
- * changing, so the only replica does not wait for its own wish, unless an undo is under way (rule
- * H6). A follower on a full disk takes no response while its appends wait for this very space, so
- * it cannot wait for its leader's log start. The start of a remote range moves later, when an undo
- * may have begun, so tiered partitions take neither shortcut. */
+/* Returns true if the controller goes on renewing the lease, but commits no proposal. The disks of
+ * the voters are then probably full too. */
+static bool hiding_is_ignored(const struct hiding *h)
+{
+    return h->proposed_lease_ns > 0 && h->partition->replicas->lease_until_ns >
+                                           h->proposed_lease_ns + HIDING_IGNORED_S * NS_PER_S;
+}
+
+/* Returns the log start that the replica may move to now. Full disks may keep the metadata from
+ * changing, so a leader may carry out its own wishes, unless an undo is under way (rule H6). A
+ * follower on a full disk takes no response while its appends wait for this very space, so it
+ * cannot wait for its leader's log start. The start of a remote range moves later, when an undo may
+ * have begun, so tiered partitions take neither shortcut. */
 static int64_t hiding_deletable_end(const struct hiding *h)
 {
     struct partition *p = h->partition;
     bool is_urgent = remote_range(p->remote) == NULL && hiding_disk_is_full(h->store);
-    if (p->role == PARTITION_LEADER) {
-        is_urgent &= h->move != HIDING_SHOWS && hiding_is_alone(p);
-        return is_urgent ? hiding_released(h) : hiding_restorable_start(p);
+    if (p->role != PARTITION_LEADER) {
+        bool may_go_ahead = p->role == PARTITION_FOLLOWER && p->following.discard.op == NULL;
+        return is_urgent && may_go_ahead ? min_i64(hiding_restorable_start(p), p->high_watermark)
+                                         : 0;
     }
-    bool may_go_ahead = p->role == PARTITION_FOLLOWER && p->following.discard.op == NULL;
-    return is_urgent && may_go_ahead ? min_i64(hiding_restorable_start(p), p->high_watermark) : 0;
+    if (!is_urgent || h->move == HIDING_SHOWS || !(hiding_is_alone(p) || hiding_is_ignored(h))) {
+        return hiding_restorable_start(p);
+    }
+    bool skips_grace = h->move == HIDING_HIDES && hiding_is_ignored(h) && !hidden_is_held(p);
+    return skips_grace ? h->move_to : hiding_released(h);
 }
 
 static void hiding_delete_released(const struct hiding *h)
@@ -245,7 +259,7 @@ static void hiding_delete_released(const struct hiding *h)
     if (start <= log_start_offset(p->log) || start > p->high_watermark || !hiding_may_delete(p)) {
         return;
     }
-    check(start <= log_visible_start(p->log)); /* rule H4 */
+    check(start <= log_visible_start(p->log) || hiding_is_ignored(h)); /* rules H4 and H6 */
     if (p->role == PARTITION_LEADER) {
         partition_delete_records(p, start);
     } else {
@@ -294,7 +308,11 @@ static void hiding_work(struct loop_task *task)
         struct image_hidden next;
         hiding_delete_released(h);
         hiding_count(h);
-        if (!hiding_decide(h, &next)) {
+        bool has_change = hiding_decide(h, &next);
+        if (!has_change || h->proposed_lease_ns == 0) {
+            h->proposed_lease_ns = has_change ? r->lease_until_ns : 0;
+        }
+        if (!has_change) {
             if (h->move == HIDING_STAYS && !hiding_has_records(p, &next)) {
                 hidden_close(p);
             }

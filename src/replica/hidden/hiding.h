@@ -21,6 +21,8 @@ struct hiding {
     int64_t release_to;     /* 0: no wish */
     struct stray_hold hold; /* `renewed_ms` is 0: no wish */
 
+    /* The end of the lease when the pending change was first proposed; 0: there is no change. */
+    uint64_t proposed_lease_ns;
     int64_t trimmed_to; /* the end of the last trim that this replica has led; or 0 */
 
     struct hidden_bytes counted; /* the log's part of its store's sum */

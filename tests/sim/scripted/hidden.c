@@ -413,6 +413,37 @@ static void a_full_leader_releases_before_it_deletes(struct life *life)
     leader->machine.drive.taken = 0;
 }
 
+/* H6. Another program has filled all disks, and large settings use up the metadata log's segment. */
+static void a_trim_frees_disks_that_stall_the_metadata(struct life *life)
+{
+    enum { ITEMS = 7000, CHANGES = 12 };
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(leader, "t0");
+    step_write_much(life, leader);
+    step_sleep(2000);
+    for (struct node *node = life->nodes; node < life->nodes + life->plan.n_nodes; node++) {
+        step_fill_disk(node, 0);
+        step_measure(node, log_store(replica_on(node, "t0")->log));
+    }
+    for (int change = 0; change < CHANGES; change++) {
+        struct buf list = { 0 };
+        for (int i = 0; i < ITEMS; i++) {
+            buf_put(&list, "1:1,", 4);
+        }
+        char *value = mem_sprintf("%.*s2:%d", (int)list.len, (const char *)list.data, change);
+        operator_set(&life->client, 0, "t0", "leader.replication.throttled.replicas", value);
+        buf_release(&list);
+        step_sleep(50);
+    }
+    int64_t end = p->high_watermark;
+    step_trim(life, leader);
+    AWAIT_WITHIN(5000, drive_room(&leader->machine.drive) > KIB(500));
+    EXPECT(log_start_offset(p->log) == end);
+    for (struct node *node = life->nodes; node < life->nodes + life->plan.n_nodes; node++) {
+        node->machine.drive.taken = 0;
+    }
+}
+
 const struct scenario HIDDEN_SCENARIOS[] = {
     { .name = "a_trim_outlives_its_leader", .n_nodes = 3, .run = a_trim_outlives_its_leader },
     { .name = "a_late_drop_follows_an_undo", .n_nodes = 3, .run = a_late_drop_follows_an_undo },
@@ -463,5 +494,9 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .n_nodes = 3,
       .topic_configs = "internal.segment.bytes=100000",
       .run = a_full_leader_releases_before_it_deletes },
+    { .name = "a_trim_frees_disks_that_stall_the_metadata",
+      .n_nodes = 3,
+      .topic_configs = "internal.segment.bytes=100000",
+      .run = a_trim_frees_disks_that_stall_the_metadata },
     { 0 },
 };
