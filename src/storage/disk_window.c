@@ -58,22 +58,31 @@ static void disk_window_adjust(struct disk_window *window, uint64_t quiet_ns)
 /* ---- steps ------------------------------------------------------------------------------------*/
 
 /* Returns the queue of the class that has fewer bytes at the device, unless that queue is empty. */
-static struct list *disk_window_queue(struct disk_window *window)
+static struct list *disk_window_queue(struct disk_window *window, bool reads_hang)
 {
     struct list *writes = &window->waiting[IO_SEGMENT_WRITES];
     struct list *reads = &window->waiting[IO_SEGMENT_READS];
-    bool reads_lag = window->in_flight[IO_SEGMENT_READS] < window->in_flight[IO_SEGMENT_WRITES];
+    bool reads_lag =
+        !reads_hang && window->in_flight[IO_SEGMENT_READS] < window->in_flight[IO_SEGMENT_WRITES];
     return list_empty(writes) || (reads_lag && !list_empty(reads)) ? reads : writes;
 }
 
 void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns)
 {
     uint64_t slack = is_idle ? WINDOW_IDLE_SLACK : 1, limit = slack * window->bytes;
-    for (struct list *queue; !list_empty(queue = disk_window_queue(window));) {
+    bool reads_hang =
+        window->in_flight[IO_SEGMENT_READS] > 0 && now_ns >= window->read_moved_ns + WINDOW_HANG_NS;
+    if (reads_hang) {
+        window->trial.step = NULL;
+        window->trial.phase = TRIAL_NONE;
+    }
+    for (struct list *queue; !list_empty(queue = disk_window_queue(window, reads_hang));) {
         if (window->trial.step != NULL) {
             return;
         }
-        if (disk_window_in_flight(window) >= limit) {
+        bool passes_reads = reads_hang && queue == &window->waiting[IO_SEGMENT_WRITES];
+        if ((passes_reads ? window->in_flight[IO_SEGMENT_WRITES] : disk_window_in_flight(window)) >=
+            limit) {
             window->has_limited = true;
             return;
         }
@@ -84,8 +93,13 @@ void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns)
             step->len = len;
             window->has_limited |= !is_quiet;
         }
+        if (step->io == IO_SEGMENT_READS && window->in_flight[IO_SEGMENT_READS] == 0) {
+            window->read_moved_ns = now_ns;
+        }
         window->in_flight[step->io] += step->len;
-        disk_window_time(window, step, slack, now_ns);
+        if (!reads_hang) {
+            disk_window_time(window, step, slack, now_ns);
+        }
         step->begin(step);
     }
 }
@@ -94,6 +108,9 @@ void disk_window_end(struct disk_window *window, const struct disk_step *step, u
 {
     check(window->in_flight[step->io] >= step->len);
     window->in_flight[step->io] -= step->len;
+    if (step->io == IO_SEGMENT_READS) {
+        window->read_moved_ns = now_ns;
+    }
     if (step != window->trial.step) {
         return;
     }

@@ -13,12 +13,18 @@
  * likely to hit either step, so it cannot close the window. Nothing but the window's size outlasts
  * a trial, and a trial changes that size by at most a half.
  *
+ * A read of a bad sector can take many seconds. If no read has ended for WINDOW_HANG_NS, there are
+ * no trials, and writes have the whole window to themselves.
+ *
  * The window does no I/O and has no timers: callers pass the time. */
 #ifndef CHRONIK_SRC_STORAGE_DISK_WINDOW_H
 #define CHRONIK_SRC_STORAGE_DISK_WINDOW_H
 
 #include <chronik/base/list.h>
+#include <chronik/io/timer.h>
 #include <stdint.h>
+
+#define WINDOW_HANG_NS (250 * NS_PER_MS)
 
 enum io_class { IO_SEGMENT_WRITES, IO_SEGMENT_READS, IO_CLASSES };
 
@@ -40,6 +46,7 @@ struct disk_window {
     uint64_t in_flight[IO_CLASSES];
     struct list waiting[IO_CLASSES]; /* of struct disk_step */
     bool has_limited;                /* a step has waited or was shortened since the last trial */
+    uint64_t read_moved_ns;          /* when a read last ended, or began as the only read */
     struct {
         enum { TRIAL_NONE, TRIAL_LOADED, TRIAL_DRAINED, TRIAL_QUIET } phase;
         const struct disk_step *step; /* that is being timed */
@@ -65,6 +72,13 @@ void disk_window_end(struct disk_window *window, const struct disk_step *step, u
 static inline uint64_t disk_window_in_flight(const struct disk_window *window)
 {
     return window->in_flight[IO_SEGMENT_WRITES] + window->in_flight[IO_SEGMENT_READS];
+}
+
+/* Returns true if disk_window_pump() has to be called again within WINDOW_HANG_NS. */
+static inline bool disk_window_has_writes_behind_reads(const struct disk_window *window)
+{
+    return window->in_flight[IO_SEGMENT_READS] > 0 &&
+           !list_empty(&window->waiting[IO_SEGMENT_WRITES]);
 }
 
 #endif

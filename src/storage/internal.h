@@ -235,6 +235,7 @@ struct store {
 
     struct writer writer;
     struct governor governor;
+    struct timer pump_timer; /* of the governor's window */
     struct direct_writes direct;
     struct checkpoints checkpoints;
     struct list log_ops;  /* of struct log_op, by ascending LSN */
@@ -381,10 +382,7 @@ static inline bool store_is_alone(const struct store *store)
 }
 
 /* Begins the steps that wait for the disk window, as far as they fit. */
-static inline void store_pump_disk(struct store *store)
-{
-    disk_window_pump(&store->governor.window, store_is_alone(store), loop_clock_ns(store->loop));
-}
+void store_pump_disk(struct store *store);
 
 uint64_t log_hash(const struct store *store, const struct uuid *topic_id, int32_t partition);
 

@@ -518,7 +518,6 @@ static void read_done(struct disk_request *req, int64_t result)
     }
 }
 
-/* Read-ahead is off, since the kernel would read megabytes of each file beyond the window. */
 static void read_submit(struct read_op *op, disk_done *done)
 {
     struct store *store = op->log->store;
@@ -526,7 +525,6 @@ static void read_submit(struct read_op *op, disk_done *done)
         blob_unref(op->blob);
         op->blob = recycler_get(store->recycler, op->len);
     }
-    file_read_ahead(files_of(op->segment), false);
     disk_read(store->loop, &op->req, files_of(op->segment), op->blob->data, op->len, op->position,
               done);
 }
@@ -578,6 +576,8 @@ static void start_read(struct read_op *op)
         return;
     }
     op->len = min_u64(op->len, segment->written - op->position);
+    /* With read-ahead, the kernel would read megabytes of each file beyond the window. */
+    file_read_ahead(files_of(segment), false);
     if (op->seen >= op->len || page_cache_has(files_of(segment), op->position, op->len)) {
         read_submit(op, read_done);
         return;

@@ -39,6 +39,22 @@ static void store_work(struct loop_task *task)
     close_work(store); /* last: the store may be freed */
 }
 
+void store_pump_disk(struct store *store)
+{
+    struct disk_window *window = &store->governor.window;
+    disk_window_pump(window, store_is_alone(store), loop_clock_ns(store->loop));
+    if (!disk_window_has_writes_behind_reads(window)) {
+        timer_cancel(&store->pump_timer);
+    } else if (!timer_is_set(&store->pump_timer)) {
+        timer_set_in(&store->pump_timer, WINDOW_HANG_NS);
+    }
+}
+
+static void store_pump_again(struct timer *timer)
+{
+    store_pump_disk(container_of(timer, struct store, pump_timer));
+}
+
 /* ---- the journal's events ---------------------------------------------------------------------*/
 
 static void durable(void *arg, uint64_t lsn, const struct journal_mark *marks, size_t n)
@@ -133,6 +149,7 @@ static void store_init_governor(struct store *store)
     uint64_t most = max_u64(store->config.tail_bytes / 8, 2 * (uint64_t)DIRECT_MAX);
     uint64_t least = max_u64(store->config.write_back_bytes, 2 * (uint64_t)FILE_BLOCK);
     governor_init(&store->governor, min_u64(least, most), most);
+    timer_init(&store->pump_timer, store->loop, store_pump_again);
 }
 
 static void install_recovered_state(struct store *store, struct recovery *r)

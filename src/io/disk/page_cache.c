@@ -8,17 +8,21 @@
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <sys/ioctl.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
-/* Uses cachestat(2), which the C library may not know. A read with RWF_NOWAIT would tell as well,
- * but it would also send the missing pages' requests to the disk. */
+/* The kernel may begin to read a page that is missing, but it does not wait for that page. */
+static bool page_cache_has_byte(const struct file *file, uint64_t at)
+{
+    uint8_t byte;
+    const struct iovec piece = { .iov_base = &byte, .iov_len = 1 };
+    return preadv2(file->fd, &piece, 1, (off_t)at, RWF_NOWAIT) == 1;
+}
+
+/* cachestat(2) and mincore(2) would be exact, but systemd's filter for services permits neither. */
 bool page_cache_has(const struct file *file, uint64_t at, uint64_t len)
 {
-    enum { CACHESTAT = 451, COUNTERS = 5 };
-    uint64_t range[] = { at, len }, pages[COUNTERS] = { 0 }; /* the first counts cached pages */
-    uint64_t page = (uint64_t)getpagesize();
-    return len > 0 && syscall(CACHESTAT, file->fd, range, pages, 0) == 0 &&
-           pages[0] == (at + len - 1) / page - at / page + 1;
+    return len > 0 && page_cache_has_byte(file, at + len - 1) && page_cache_has_byte(file, at);
 }
 
 /* Returns true if the range is known to have no unwritten extent. */

@@ -438,7 +438,8 @@ static bool lies_in_place(struct writing *w)
     const struct tail_entry *entry = tail_entry(tail, i);
     size_t len = entry->len - tail->partial_len, left = w->data.iov_len;
     uint8_t *from = entry_data(entry) + tail->partial_len;
-    if (len < left && len < FILE_BLOCK) {
+    /* The bytes before a journalled entry may be a group's header, which a thread is sealing. */
+    if (len < left && len < FILE_BLOCK && i + 1 >= tail->recorded) {
         const struct tail_entry *next = tail_entry(tail, i + 1);
         bool copied = next->at >= len && memcmp(entry_data(next) - len, from, len) == 0;
         from = copied ? entry_data(next) - len : from;

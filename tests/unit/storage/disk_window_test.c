@@ -198,10 +198,31 @@ static void many_readers_leave_half_of_the_disk_to_two_writers(void **state)
     assert_in_range(o.rate[IO_SEGMENT_READS], d.rate / 3, d.rate / 3 * 2);
 }
 
+static void a_hanging_read_does_not_stop_writes(void **state)
+{
+    (void)state;
+    struct disk d;
+    open_disk(&d, 125, 0, 4);
+    disk_window_pump(&d.window, false, 0); /* These reads never end. */
+    struct stream *writer = &d.streams[4];
+    *writer =
+        (struct stream){ .step = { .io = IO_SEGMENT_WRITES, .begin = begin_step }, .disk = &d };
+    add_step(writer);
+    disk_window_pump(&d.window, false, WINDOW_HANG_NS - 1);
+    assert_true(disk_window_has_writes_behind_reads(&d.window));
+    for (d.now_ns = WINDOW_HANG_NS; d.now_ns < NS_PER_S; d.now_ns = writer->ends_ns) {
+        disk_window_pump(&d.window, false, d.now_ns);
+        assert_true(writer->ends_ns > d.now_ns);
+        disk_window_end(&d.window, &writer->step, writer->ends_ns);
+        disk_window_add(&d.window, &writer->step, false);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_rule_fits_slow_and_fast_disks),
+        cmocka_unit_test(a_hanging_read_does_not_stop_writes),
         cmocka_unit_test(a_pause_has_no_lasting_effect),
         cmocka_unit_test(the_window_follows_a_volume_that_loses_its_burst_credits),
         cmocka_unit_test(delays_that_it_does_not_cause_leave_the_window_open),
