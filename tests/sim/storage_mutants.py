@@ -476,4 +476,22 @@ MUTANTS = {
         "due_ns = has_failed ? c->began_ns : 0;",
         "scripted", "failed_checkpoints_pause",
     ),
+    "window-awaits-a-hanging-read": (
+        "src/storage/disk_window.c",
+        "now_ns >= window->read_moved_ns + WINDOW_HANG_NS;",
+        "false;",
+        "storage-disk_window_test", "a_hanging_read_does_not_stop_writes",
+    ),
+    "removal-of-a-segment-is-not-synced": (
+        "src/storage/truncate/remove.c",
+        "if (log != NULL && !log_is_deleted(log) && list_empty",
+        "if (log != NULL && log_is_deleted(log) && false && list_empty",
+        "scripted", "dropped_records_stay_gone_after_a_power_cut",
+    ),
+    "compaction-counts-keys-from-the-log-start": (
+        "src/storage/compaction/cleaner.c",
+        "(end - log_segment_of(log, cleanable->dirty, NULL)->base);",
+        "(end - cleanable->dirty);",
+        "storage-clean_test", "a_trim_within_a_batch_leaves_the_log_cleanable",
+    ),
 }

@@ -385,7 +385,8 @@ static void cleaner_begin(struct cleaner *cleaner, struct log *log,
 {
     struct cleaning *run = mem_zalloc(sizeof *run);
     int64_t end = log_segment_end(log, cleanable->n - 1);
-    uint64_t offsets = (uint64_t)(end - cleanable->dirty);
+    /* After a trim, the first dirty batch may begin below the dirty offset. */
+    uint64_t offsets = (uint64_t)(end - log_segment_of(log, cleanable->dirty, NULL)->base);
     size_t n_aborted;
     struct aborted_txn *aborted = log_aborted(log, cleanable->dirty, end, &n_aborted);
     double room = cleaner->config.keys_load * (double)cleaner->config.keys_bytes / OFFSET_MAP_ENTRY;

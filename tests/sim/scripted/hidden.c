@@ -413,35 +413,63 @@ static void a_full_leader_releases_before_it_deletes(struct life *life)
     leader->machine.drive.taken = 0;
 }
 
-/* H6. Another program has filled all disks, and large settings use up the metadata log's segment. */
+/* H6. Another program has filled all disks, and large settings use up the segments of the metadata
+ * logs. */
 static void a_trim_frees_disks_that_stall_the_metadata(struct life *life)
 {
-    enum { ITEMS = 7000, CHANGES = 12 };
+    enum { ITEMS = 4000, CHANGES = 24 };
     struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
     const struct partition *p = replica_on(leader, "t0");
     step_write_much(life, leader);
     step_sleep(2000);
     for (struct node *node = life->nodes; node < life->nodes + life->plan.n_nodes; node++) {
+        struct store *store = log_store(replica_on(node, "t0")->log);
         step_fill_disk(node, 0);
-        step_measure(node, log_store(replica_on(node, "t0")->log));
+        step_measure(node, store);
     }
     for (int change = 0; change < CHANGES; change++) {
         struct buf list = { 0 };
         for (int i = 0; i < ITEMS; i++) {
-            buf_put(&list, "1:1,", 4);
+            buf_printf(&list, "%d:1,", i);
         }
-        char *value = mem_sprintf("%.*s2:%d", (int)list.len, (const char *)list.data, change);
+        char *value = mem_sprintf("%.*s0:%d", (int)list.len, (const char *)list.data, change);
         operator_set(&life->client, 0, "t0", "leader.replication.throttled.replicas", value);
         buf_release(&list);
         step_sleep(50);
     }
+    step_sleep(1500); /* the requests time out */
     int64_t end = p->high_watermark;
     step_trim(life, leader);
     AWAIT_WITHIN(5000, drive_room(&leader->machine.drive) > KIB(500));
-    EXPECT(log_start_offset(p->log) == end);
+    EXPECT(log_start_offset(p->log) == end && image_hidden_of(partition_metadata(p))->version == 0);
     for (struct node *node = life->nodes; node < life->nodes + life->plan.n_nodes; node++) {
         node->machine.drive.taken = 0;
     }
+}
+
+static void dropped_records_stay_gone_after_a_power_cut(struct life *life)
+{
+    static const char FIRST[] = "/data/t0-0/00000000000000000000.log";
+    struct node *node = life->nodes;
+    struct store *store = log_store(replica_on(node, "t0")->log);
+    step_write_much(life, node);
+    AWAIT(store->checkpoints.first_change_ns == 0 && store->checkpoints.running == NULL);
+    EXPECT(drive_find(&node->machine.drive, FIRST) != NULL);
+    step_drop(node, step_trim(life, node));
+    AWAIT(drive_find(&node->machine.drive, FIRST) == NULL && list_empty(&store->removals.waiting));
+    for (int i = 0; i < 2; i++) {
+        uint64_t n = store->stats.checkpoints;
+        struct machine *was = machine_enter(&node->machine);
+        checkpoint_request(store);
+        machine_leave(was);
+        AWAIT(store->stats.checkpoints > n);
+    }
+    node_cut_power(node);
+    machine_power_on(&node->machine);
+    node_start(node);
+    AWAIT(replica_on(node, "t0") != NULL);
+    step_sleep(1000);
+    EXPECT(drive_find(&node->machine.drive, FIRST) == NULL);
 }
 
 const struct scenario HIDDEN_SCENARIOS[] = {
@@ -498,5 +526,8 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .n_nodes = 3,
       .topic_configs = "internal.segment.bytes=100000",
       .run = a_trim_frees_disks_that_stall_the_metadata },
+    { .name = "dropped_records_stay_gone_after_a_power_cut",
+      .topic_configs = "internal.segment.bytes=100000 file.delete.delay.ms=1000",
+      .run = dropped_records_stay_gone_after_a_power_cut },
     { 0 },
 };

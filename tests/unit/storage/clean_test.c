@@ -206,6 +206,24 @@ static void hidden_segments_stay_apart(void **state)
     fixture_close(fx);
 }
 
+static void a_trim_within_a_batch_leaves_the_log_cleanable(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    fx->keyed = true;
+    fixture_open(fx);
+    log_configure(fx->log, &SMALL);
+    assert_int_equal(fixture_append(fx, fx->log, 0, 200, 20), 0);
+    assert_int_equal(fixture_append(fx, fx->log, 200, 1, 20), 0); /* in the next segment */
+    fixture_run_durable(fx, fx->log);
+    log_set_high_watermark(fx->log, 201);
+    assert_int_equal(log_move_start(fx->log, 199, NULL, NULL), 0);
+    compact(fx);
+    assert_false(fx->log->uncleanable);
+    assert_int_equal(fx->log->compacted, 200);
+    fixture_close(fx);
+}
+
 /* One key, many segments: those that became one and are not the last end with an empty batch. */
 static void batches_without_records_are_passed_over(void **state)
 {
@@ -663,6 +681,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(the_last_record_of_each_key_stays),
         BOTH_BACKENDS(hidden_segments_stay_apart),
+        BOTH_BACKENDS(a_trim_within_a_batch_leaves_the_log_cleanable),
         BOTH_BACKENDS(batches_without_records_are_passed_over),
         BOTH_BACKENDS(times_lead_to_what_is_left),
         BOTH_BACKENDS(that_a_tombstone_has_gone_is_known_for_ever),
