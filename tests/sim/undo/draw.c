@@ -221,7 +221,7 @@ static int64_t draw_mistake(struct draw *d)
     if (by_size) {
         uint64_t overhead = DRAW_OVERHEAD_BYTES * (uint64_t)(max_i64(end - start, 0) + 10);
         EXPECT(draw_bytes(d, start, end) + overhead >= kept_bytes);
-    } else if (d->expiry_ms > CLOCK_SKEW_MS) {
+    } else if (d->expiry_ms > CLOCK_SKEW_MS && !d->has[DRAW_COMPACTED]) {
         young = draw_first_young(d, d->expiry_ms - CLOCK_SKEW_MS);
         EXPECT(start <= young || young == end); /* a fault may delay acknowledgements */
     }
@@ -338,11 +338,13 @@ static int64_t draw_follow_manual(struct draw *d)
         /* Rule H7 cannot judge the last part of a segment after the older records were released. */
         bool may_release = d->has[DRAW_SHORT] || d->has[DRAW_FULL_BEFORE] ||
                            d->has[DRAW_FULL_AFTER] || d->has[DRAW_BRIEF_GRACE];
-        /* The size of a tiered partition is an estimate, which changes with each upload. */
+        /* The size of a tiered partition is an estimate, and another leader has another clock. */
         bool is_estimated = d->has[DRAW_TIERED] && d->has[DRAW_RETENTION_BYTES];
-        bool is_remainder = (may_release || is_estimated) && start > 0 &&
+        bool is_remainder = (may_release || is_estimated || d->fault_ns > 0) && start > 0 &&
                             draw_bytes(d, start, before) <= DRAW_SLACK_BYTES;
-        EXPECT_AS(start < 0 || start >= before || is_remainder,
+        /* Compaction may have made a hidden segment young (draw_is_merged()). */
+        bool is_partial = d->has[DRAW_COMPACTED] && d->has_left_hidden;
+        EXPECT_AS(start < 0 || start >= before || is_remainder || is_partial,
                   "that the wrong retention prevents the undo");
     }
     mishap_draw(d);
