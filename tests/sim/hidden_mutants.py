@@ -65,7 +65,7 @@ MUTANTS = {
     ),
     "hidden-trim-awaits-stalled-metadata (H6)": (
         HIDING,
-        "HIDING_IGNORED_S = 2,",
+        "HIDING_IGNORED_S = 5,",
         "HIDING_IGNORED_S = 2000,",
         "scripted", "a_trim_frees_disks_that_stall_the_metadata",
     ),

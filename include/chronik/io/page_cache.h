@@ -5,7 +5,7 @@
 #include <chronik/io/file.h>
 
 /* Returns true if the cache has the first and the last of these bytes, and false if the file system
- * does not tell. It does not block. Turn the file's read-ahead off first. */
+ * does not tell. It does not wait for a missing page. Turn the file's read-ahead off first. */
 bool page_cache_has(const struct file *file, uint64_t at, uint64_t len);
 
 /* Call before overwriting bytes from `at` on whose write-back may have failed: otherwise the new

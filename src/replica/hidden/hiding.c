@@ -12,6 +12,7 @@
 #include <chronik/replica/trusted_clock.h>
 #include <chronik/storage/log_remote.h>
 #include <errno.h>
+#include <inttypes.h>
 
 enum {
     HIDING_BATCH = 1000,       /* replicas in one turn, and in one request */
@@ -19,7 +20,7 @@ enum {
     HIDING_SPANS = 4,          /* steps in one grace period */
     HIDING_RENEWAL_MS = 60000, /* a younger hold is not renewed */
     HIDING_TIMEOUT_S = 3,
-    HIDING_IGNORED_S = 2,
+    HIDING_IGNORED_S = 5, /* longer than a request that a failed controller leaves unanswered */
 };
 
 /* ---- the state --------------------------------------------------------------------------------*/
@@ -107,7 +108,6 @@ void hiding_wake(struct hiding *h)
 static void hiding_end_wishes(struct hiding *h, const struct image_hidden *hidden, bool new_epoch)
 {
     int64_t end = log_hidden_end(h->partition->log);
-    h->proposed_lease_ns = 0;
     if (new_epoch || (h->move == HIDING_HIDES && end >= h->move_to) ||
         (h->move == HIDING_SHOWS && end <= max_i64(h->move_to, hidden->released))) {
         h->move = HIDING_STAYS;
@@ -223,12 +223,26 @@ static bool hiding_is_alone(const struct partition *p)
     return p->isr.n_followers == 0;
 }
 
-/* Returns true if the controller goes on renewing the lease, but commits no proposal. The disks of
- * the voters are then probably full too. */
+/* Notes whether a pending change goes on waiting, with a lease and without any new metadata. */
+static void hiding_note_wait(struct hiding *h, bool has_change)
+{
+    const struct replicas *r = h->partition->replicas;
+    uint64_t index = image_index(meta_image(r->meta));
+    if (!has_change || !replicas_hold_lease(r)) {
+        h->ignored.since_ns = 0;
+    } else if (h->ignored.since_ns == 0 || h->ignored.index != index) {
+        h->ignored.since_ns = loop_now_ns(r->loop);
+        h->ignored.index = index;
+    }
+}
+
+/* Returns true if the controller goes on renewing the lease, but commits nothing. The disks of the
+ * voters are then probably full too. */
 static bool hiding_is_ignored(const struct hiding *h)
 {
-    return h->proposed_lease_ns > 0 && h->partition->replicas->lease_until_ns >
-                                           h->proposed_lease_ns + HIDING_IGNORED_S * NS_PER_S;
+    const struct replicas *r = h->partition->replicas;
+    return h->ignored.since_ns > 0 && h->ignored.index == image_index(meta_image(r->meta)) &&
+           loop_now_ns(r->loop) >= h->ignored.since_ns + HIDING_IGNORED_S * NS_PER_S;
 }
 
 /* Returns the log start that the replica may move to now. Full disks may keep the metadata from
@@ -260,6 +274,16 @@ static void hiding_delete_released(const struct hiding *h)
         return;
     }
     check(start <= log_visible_start(p->log) || hiding_is_ignored(h)); /* rules H4 and H6 */
+    uint32_t left_out;
+    if (start > log_visible_start(p->log) &&
+        diag_allow(&p->replicas->hidden_logs.releases, loop_now_ns(p->replicas->loop),
+                   10 * NS_PER_S, &left_out)) {
+        diag_warn(p->replicas->diag, DIAG_STORE,
+                  "the disk is full and the metadata cannot be changed, so records are deleted "
+                  "without a grace period topic=%s partition=%" PRId32 " to=%" PRId64
+                  " not_shown=%" PRIu32,
+                  p->topic->name, p->index, start - 1, left_out);
+    }
     if (p->role == PARTITION_LEADER) {
         partition_delete_records(p, start);
     } else {
@@ -309,9 +333,7 @@ static void hiding_work(struct loop_task *task)
         hiding_delete_released(h);
         hiding_count(h);
         bool has_change = hiding_decide(h, &next);
-        if (!has_change || h->proposed_lease_ns == 0) {
-            h->proposed_lease_ns = has_change ? r->lease_until_ns : 0;
-        }
+        hiding_note_wait(h, has_change);
         if (!has_change) {
             if (h->move == HIDING_STAYS && !hiding_has_records(p, &next)) {
                 hidden_close(p);

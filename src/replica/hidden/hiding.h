@@ -21,8 +21,10 @@ struct hiding {
     int64_t release_to;     /* 0: no wish */
     struct stray_hold hold; /* `renewed_ms` is 0: no wish */
 
-    /* The end of the lease when the pending change was first proposed; 0: there is no change. */
-    uint64_t proposed_lease_ns;
+    struct {
+        uint64_t since_ns; /* 0: no change waits, or the node has no lease */
+        uint64_t index;    /* of the metadata at that time */
+    } ignored;
     int64_t trimmed_to; /* the end of the last trim that this replica has led; or 0 */
 
     struct hidden_bytes counted; /* the log's part of its store's sum */

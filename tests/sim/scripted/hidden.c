@@ -442,6 +442,7 @@ static void a_trim_frees_disks_that_stall_the_metadata(struct life *life)
     step_trim(life, leader);
     AWAIT_WITHIN(5000, drive_room(&leader->machine.drive) > KIB(500));
     EXPECT(log_start_offset(p->log) == end && image_hidden_of(partition_metadata(p))->version == 0);
+    AWAIT(image_hidden_of(partition_metadata(p))->released == end); /* a majority has room again */
     for (struct node *node = life->nodes; node < life->nodes + life->plan.n_nodes; node++) {
         node->machine.drive.taken = 0;
     }
