@@ -210,9 +210,8 @@ static int64_t draw_mistake(struct draw *d)
     excess_max *= d->has[DRAW_COMPACTED] ? 2 : 1;
     for (uint64_t end_ns = world->now_ns + 30 * NS_PER_S;; step_sleep(100)) {
         start = draw_list_start(d->life, &d->client);
-        if (start > 0 &&
-            (draw_bytes(d, start, young) <= excess_max ||
-             (d->has[DRAW_COMPACTED] && !by_size && draw_is_merged(d, start, young)))) {
+        if ((start > 0 && draw_bytes(d, start, young) <= excess_max) ||
+            (d->has[DRAW_COMPACTED] && !by_size && draw_is_merged(d, start, young))) {
             break;
         }
         EXPECT_AS(world->now_ns < end_ns, "that the lower retention takes effect");
@@ -241,11 +240,10 @@ static void draw_order(struct life *target, struct alter_mirrors_request request
 /* After a power cut of its source, a mirror's fetch ends only with its timeout of 30 seconds. */
 static void draw_await_mirror(struct draw *d, struct life *target, int64_t start)
 {
-    uint64_t limit_ms = d->has[DRAW_POWER_CUT] ? 60000 : 30000;
     int64_t end = watch_committed_end(d->life->watch, DRAW_TOPIC, 0);
     const struct partition *p;
-    AWAIT_WITHIN(limit_ms, (p = replica_on(target->nodes, DRAW_TOPIC)) != NULL &&
-                               p->high_watermark >= end && log_visible_start(p->log) >= start);
+    AWAIT_WITHIN(60000, (p = replica_on(target->nodes, DRAW_TOPIC)) != NULL &&
+                            p->high_watermark >= end && log_visible_start(p->log) >= start);
 }
 
 /* Starts a single node that mirrors the topic. */

@@ -4,6 +4,8 @@
  * are known in the end. Each reading is kept until then, and is compared with those records. */
 #include "draw.h"
 
+#include "../checkers/watch_internal.h"
+
 #include <chronik/wire/error.h>
 
 enum { WRITES_BATCH_MAX = 6, WRITES_TXN_MAX = 4, WRITES_VALUE_MAX = 4000, WRITES_OTHERS = 3 };
@@ -390,6 +392,11 @@ static const struct fetch_response_partition *reading_fetch(struct life *life,
     request.n_topics = 1;
     request.rack_id = text_of("");
     for (uint64_t end_ns = world->now_ns + 60 * NS_PER_S;; step_sleep(50)) {
+        /* As with real clients, the epoch keeps a new leader from answering as a follower. */
+        const struct image *image = watch_newest_image(life->watch);
+        const struct image_topic *known =
+            image != NULL ? image_topic(image, text_of(DRAW_TOPIC)) : NULL;
+        partition.current_leader_epoch = known != NULL ? known->partitions->leader_epoch : -1;
         const struct fetch_response *in =
             draw_call(client, draw_leader(life, DRAW_TOPIC, 0), &wire_fetch, 12, &request);
         const struct fetch_response_partition *p =
