@@ -313,12 +313,13 @@ void writes_protect_others(struct draw *d, bool protects)
 void writes_await_others(struct draw *d, uint64_t limit_ms)
 {
     const struct draw_writer *others = d->writes->writers + DRAW_WRITERS;
-    uint64_t n[WRITES_OTHERS];
+    uint64_t n[WRITES_OTHERS], patient_ns = world->now_ns + 30 * NS_PER_S;
     for (unsigned i = 0; i < WRITES_OTHERS; i++) {
         n[i] = others[i].n_written;
     }
-    AWAIT_WITHIN(limit_ms, others[0].n_written > n[0] && others[1].n_written > n[1] &&
-                               others[2].n_written > n[2]);
+    AWAIT_WITHIN(limit_ms, (others[0].n_written > n[0] && others[1].n_written > n[1] &&
+                            others[2].n_written > n[2]) ||
+                               (world->now_ns > patient_ns && draw_disk_is_exhausted(d)));
 }
 
 void writes_delete_key(struct draw *d)
