@@ -484,8 +484,8 @@ MUTANTS = {
     ),
     "removal-of-a-segment-is-not-synced": (
         "src/storage/truncate/remove.c",
-        "if (log != NULL && !log_is_deleted(log) && list_empty",
-        "if (log != NULL && log_is_deleted(log) && false && list_empty",
+        "        checkpoint_note_names(log);",
+        "",
         "scripted", "dropped_records_stay_gone_after_a_power_cut",
     ),
     "compaction-counts-keys-from-the-log-start": (

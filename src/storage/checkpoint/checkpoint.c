@@ -90,6 +90,13 @@ void checkpoint_request(struct store *store)
     store_defer_work(store);
 }
 
+void checkpoint_note_names(struct log *log)
+{
+    if (list_empty(&log->dir_link)) {
+        list_push_back(&log->store->checkpoints.new_names, &log->dir_link);
+    }
+}
+
 static void timer_fired(struct timer *timer)
 {
     store_defer_work(container_of(timer, struct store, checkpoints.timer));

@@ -11,6 +11,7 @@ struct store;
 struct log;
 
 struct checkpoint;
+struct log;
 
 struct checkpoints {
     struct checkpoint *running; /* NULL: none */
@@ -40,6 +41,9 @@ void checkpoint_start(struct store *store);
 
 /* Has a checkpoint begin as soon as possible; after the running one, if there is one. */
 void checkpoint_request(struct store *store);
+
+/* Has the next checkpoint sync the log's directory, in which a file was added or removed. */
+void checkpoint_note_names(struct log *log);
 
 /* Begins a checkpoint if one is due, and advances the running one. */
 void checkpoint_work(struct store *store);

@@ -337,9 +337,7 @@ static int replay_flush(struct recovery *r, struct replay_log *rl)
     rl->writing->written += rl->pending.len;
     rl->unsynced += rl->pending.len;
     buf_clear(&rl->pending);
-    if (list_empty(&rl->log->dir_link)) {
-        list_push_back(&r->store->checkpoints.new_names, &rl->log->dir_link);
-    }
+    checkpoint_note_names(rl->log);
     r->replayed = true;
     return 0;
 }

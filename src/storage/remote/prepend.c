@@ -195,8 +195,8 @@ static void prepend_written(struct job *job)
         log->has_dir = store->checkpoints.new_dirs = true;
         log_touch(log);
     }
-    if (op->job.made_dir && !log_is_deleted(log) && list_empty(&log->dir_link)) {
-        list_push_back(&store->checkpoints.new_names, &log->dir_link);
+    if (op->job.made_dir && !log_is_deleted(log)) {
+        checkpoint_note_names(log);
     }
     op->error = prepend_judge(store, op->job.error);
     op->error = op->error != 0 ? op->error : prepend_obstacle(log, op->job.old_start);

@@ -274,14 +274,6 @@ static void writer_write_entries(struct writing *w)
     writer_queue_step(w);
 }
 
-/* Has the next checkpoint sync the log's directory. */
-static void name_added(struct log *log)
-{
-    if (list_empty(&log->dir_link)) {
-        list_push_back(&log->store->checkpoints.new_names, &log->dir_link);
-    }
-}
-
 static void writer_file_ready(struct file_wait *wait, int error)
 {
     struct writing *w = container_of(wait, struct writing, wait);
@@ -292,7 +284,7 @@ static void writer_file_ready(struct file_wait *wait, int error)
     }
     if (!w->segment->has_file) {
         w->segment->has_file = true;
-        name_added(log);
+        checkpoint_note_names(log);
     }
     writer_write_entries(w);
 }
@@ -334,7 +326,7 @@ static void made_dir(struct writing *w)
         log->has_dir = true;
         log_touch(log);
         store->checkpoints.new_dirs = true;
-        name_added(log);
+        checkpoint_note_names(log);
     }
     if (store_offline(store)) {
         end_writing(w);

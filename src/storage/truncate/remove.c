@@ -86,8 +86,8 @@ static void remove_done(struct job *job)
     removal->doomed = NULL;
     /* The next checkpoint no longer lists the segment, so the removal has to be durable by then. */
     struct log *log = removal->log;
-    if (log != NULL && !log_is_deleted(log) && list_empty(&log->dir_link)) {
-        list_push_back(&store->checkpoints.new_names, &log->dir_link);
+    if (log != NULL && !log_is_deleted(log)) {
+        checkpoint_note_names(log);
     }
     if (!removal->goes_on) {
         remove_release(removal);
