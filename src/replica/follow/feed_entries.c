@@ -121,7 +121,7 @@ void feed_note_written(struct feed_entry *entry, int64_t end)
 }
 
 /* When the follower's room is used up, each partition keeps a small share, so that small records do
- * not wait for other partitions' large records. A distant follower's window overrides the room. */
+ * not wait for other partitions' large records. The feed's window overrides the room. */
 uint32_t feed_allowance(const struct feed_entry *entry)
 {
     const struct feed *feed = entry->feed;
