@@ -3,8 +3,7 @@
  * A key is one partition; a value is sent once to one key. Operations are given in the order of
  * real time. Most of what cannot be is seen at once; what was lost, when judge_finish() compares
  * everything with the last reading of each key. What was sent and never acknowledged may be there
- * or not. The list of faults, with what each means, is FAULTS in judge.c and in
- * docs/develop/chaos.md.
+ * or not. The list of faults, with what each means, is FAULTS in judge.c.
  *
  * The simulator calls these functions; chaos_check reads operations from a file (read.h). It needs
  * about 50 bytes for each value sent, and little else. */
