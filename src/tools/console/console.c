@@ -99,7 +99,8 @@ static void console_serve_file(struct http_request *request)
             return;
         }
     }
-    endpoint_send_line(request, 404, "there is no such page");
+    endpoint_send_line(request, 404,
+                       "there is no such page; a proxy must remove its prefix from the path");
 }
 
 static void console_route(void *arg, struct http_request *request)

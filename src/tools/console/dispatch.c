@@ -158,14 +158,19 @@ static void dispatch_respond(struct dispatch_task *task)
     } else if (task->kind == DISPATCH_QUERY) {
         endpoint_send(request, "application/x-ndjson; charset=utf-8", task->answer);
         task->answer = (struct buf){ 0 };
+    } else if (task->verdict == SESSION_REFUSED && task->kind == DISPATCH_SSO_FINISH) {
+        struct buf why = { 0 };
+        oidc_explain_refusal(&visitor->console->oidc->settings, text_of(visitor->identity.secret),
+                             &why);
+        buf_put_u8(&why, '\0');
+        shell_note(visitor->console->shell, "single sign-on has failed: %s", (char *)why.data);
+        visitor_log(visitor, "refused");
+        endpoint_send_line(request, 401, (char *)why.data);
+        buf_release(&why);
     } else if (task->verdict == SESSION_REFUSED) {
         visitor_log(visitor, "refused");
-        endpoint_send_line(
-            request, 401,
-            task->kind == DISPATCH_SSO_FINISH
-                ? "The cluster refused the provider's access token. The log of the "
-                  "broker has the reason."
-                : "The cluster refused the login. Check the credentials and the method.");
+        endpoint_send_line(request, 401,
+                           "The cluster refused the login. Check the credentials and the method.");
     } else if (visitor_admit(visitor)) {
         visitor_log(visitor, "login");
         endpoint_send_line(request, 200, visitor->key);
@@ -282,7 +287,7 @@ void dispatch_advance(struct console *console)
             dispatch_free(task);
         } else if (visitor_needs_token(task->visitor) && !task->visitor->is_renewing) {
             endpoint_send_line(task->request, 503,
-                               "Your access token has expired, and the identity provider is "
+                               "Your token has expired, and the identity provider is "
                                "unavailable. The console's log has the cause.");
             dispatch_free(task);
         } else if (dispatch_may_run(task)) {

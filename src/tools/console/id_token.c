@@ -1,14 +1,35 @@
-/* Verifies an ID token (OpenID Connect Core 1.0, 3.1.3.7). jwt_check() verifies the signature and
- * the times. The remaining claims tie the token to the provider, the console and the login. */
+/* Verifies an ID token (OpenID Connect Core 1.0, 3.1.3.7 and 12.2). jwt_check() verifies the
+ * signature and the times. The remaining claims tie the token to the provider, the console and the
+ * login. */
 #include "oidc.h"
 
 #include <chronik/base/base64.h>
 #include <chronik/sasl/jwt.h>
 #include <jansson.h>
 
+/* Returns the unverified claims, or NULL if the text is not a JSON Web Token. */
+static json_t *id_token_claims(struct text token)
+{
+    struct buf json = { 0 };
+    text_cut(&token, '.');
+    json_t *claims = base64_decode_url(&json, text_cut(&token, '.')) && json.len > 0
+                         ? json_loadb((char *)json.data, json.len, 0, NULL)
+                         : NULL;
+    buf_release(&json);
+    return claims;
+}
+
 static bool id_token_claim_is(const json_t *claim, const char *value)
 {
     return text_is(text_of(json_string_value(claim)), value);
+}
+
+static void id_token_put_claim(const json_t *claims, const char *name, struct buf *out)
+{
+    char *value = json_dumps(json_object_get(claims, name),
+                             JSON_ENCODE_ANY | JSON_ENSURE_ASCII | JSON_COMPACT);
+    buf_printf(out, " %s=%.*s", name, OIDC_QUOTE_MAX, value != NULL ? value : "(none)");
+    free(value);
 }
 
 /* A token with several audiences must name the console as the party that it was issued to. */
@@ -24,25 +45,24 @@ static bool id_token_is_for(const json_t *claims, const char *client_id)
            (party != NULL ? id_token_claim_is(party, client_id) : json_array_size(audience) <= 1);
 }
 
-/* Returns NULL, or the fault of a token with a valid signature. */
-static const char *id_token_fault(struct text token, const struct oidc_settings *settings,
-                                  const char *nonce)
+/* The claim `binding` must have the value `expected`, which ties the token to its login. */
+static bool id_token_check_claims(struct text token, const struct oidc_settings *settings,
+                                  const char *binding, const char *expected, struct buf *why)
 {
-    struct buf json = { 0 };
-    const char *fault = NULL;
-    text_cut(&token, '.');
-    check(base64_decode_url(&json, text_cut(&token, '.')));
-    json_t *claims = json_loadb((char *)json.data, json.len, 0, NULL);
+    json_t *claims = id_token_claims(token);
+    size_t at = why->len;
     if (!id_token_claim_is(json_object_get(claims, "iss"), settings->issuer)) {
-        fault = "the token's issuer is not console.oidc.issuer";
+        buf_printf(why, "the token's issuer is not console.oidc.issuer:");
+        id_token_put_claim(claims, "iss", why);
     } else if (!id_token_is_for(claims, settings->client_id)) {
-        fault = "the token's audience is not console.oidc.client.id";
-    } else if (!id_token_claim_is(json_object_get(claims, "nonce"), nonce)) {
-        fault = "the token's nonce belongs to another login";
+        buf_printf(why, "the token's audience is not console.oidc.client.id:");
+        id_token_put_claim(claims, "aud", why);
+        id_token_put_claim(claims, "azp", why);
+    } else if (!id_token_claim_is(json_object_get(claims, binding), expected)) {
+        buf_printf(why, "the token's claim %s belongs to another login", binding);
     }
     json_decref(claims);
-    buf_release(&json);
-    return fault;
+    return why->len == at;
 }
 
 bool id_token_verify(struct text token, struct text key_set, const struct oidc_settings *settings,
@@ -68,9 +88,44 @@ bool id_token_verify(struct text token, struct text key_set, const struct oidc_s
     }
     free(jwt.user);
     buf_release(&jwt.groups);
-    fault = id_token_fault(token, settings, nonce);
-    if (fault != NULL) {
-        buf_printf(why, "%s", fault);
+    return id_token_check_claims(token, settings, "nonce", nonce, why);
+}
+
+bool id_token_verify_renewed(struct text token, struct text first,
+                             const struct oidc_settings *settings, struct buf *why)
+{
+    json_t *claims = id_token_claims(first);
+    const char *subject = json_string_value(json_object_get(claims, "sub"));
+    check(subject != NULL); /* id_token_verify() has demanded it */
+    bool is_valid = id_token_check_claims(token, settings, "sub", subject, why);
+    json_decref(claims);
+    return is_valid;
+}
+
+int64_t id_token_lifetime_s(struct text token, int64_t now_s)
+{
+    json_t *claims = id_token_claims(token);
+    double issued_s = json_number_value(json_object_get(claims, "iat"));
+    double left_s = json_number_value(json_object_get(claims, "exp")) -
+                    (issued_s > (double)now_s ? issued_s : (double)now_s);
+    json_decref(claims);
+    return left_s <= 0 ? 0 : left_s < INT32_MAX ? (int64_t)left_s : INT32_MAX;
+}
+
+void oidc_explain_refusal(const struct oidc_settings *settings, struct text token, struct buf *out)
+{
+    json_t *claims = id_token_claims(token);
+    buf_printf(out, "The cluster refused the provider's %s token", oidc_token_name(settings));
+    if (claims == NULL) {
+        buf_printf(out, ", which is not a JSON Web Token. Set console.oidc.token=id, and add "
+                        "console.oidc.client.id to the brokers' "
+                        "sasl.oauthbearer.expected.audience.");
+        return;
     }
-    return fault == NULL;
+    buf_printf(out, ", which has");
+    id_token_put_claim(claims, "iss", out);
+    id_token_put_claim(claims, "aud", out);
+    buf_printf(out, ". Compare the brokers' sasl.oauthbearer.expected.issuer and "
+                    "sasl.oauthbearer.expected.audience. The log of the broker has the reason.");
+    json_decref(claims);
 }

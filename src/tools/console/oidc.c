@@ -16,7 +16,7 @@
 enum {
     OIDC_DOCUMENT_MAX = 1 << 20, /* bytes of a response */
     OIDC_QUERY_MAX = 16 << 10,   /* bytes of the redirect's query */
-    OIDC_QUOTE_MAX = 300,        /* bytes of the provider's text in a message */
+    OIDC_HINT_MAX = 4 << 10,     /* bytes; servers often allow 8 KiB for a URL and all headers */
     OIDC_MAC_TEXT = 2 * CRYPTO_SHA256 + 1,
     OIDC_TICKET_S = 600,
     OIDC_DISCOVERY_S = 60,
@@ -63,10 +63,11 @@ static void oidc_forget(char *secret)
 
 void oidc_tokens_release(struct oidc_tokens *tokens)
 {
-    oidc_forget(tokens->access);
+    oidc_forget(tokens->presented);
     oidc_forget(tokens->refresh);
     oidc_forget(tokens->id);
-    *tokens = (struct oidc_tokens){ .access = NULL };
+    free(tokens->scope);
+    *tokens = (struct oidc_tokens){ .presented = NULL };
 }
 
 void oidc_call_release(struct oidc_call *call)
@@ -134,9 +135,13 @@ static struct text oidc_parameter(struct arena *arena, struct text query, const 
 
 void oidc_put_logout_url(const struct oidc *oidc, const char *id_token, struct buf *out)
 {
-    if (https_url_is_valid(oidc_member(oidc->provider, "end_session_endpoint"))) {
+    if (oidc->settings.logout_url[0] != '\0') {
+        buf_printf(out, "%s", oidc->settings.logout_url);
+    } else if (https_url_is_valid(oidc_member(oidc->provider, "end_session_endpoint"))) {
         oidc_put_endpoint(oidc, "end_session_endpoint", out);
-        oidc_put_parameter(out, "id_token_hint", text_of(id_token));
+        if (strlen(id_token) <= OIDC_HINT_MAX) {
+            oidc_put_parameter(out, "id_token_hint", text_of(id_token));
+        }
         oidc_put_parameter(out, "post_logout_redirect_uri", text_of(oidc->settings.redirect_uri));
     }
 }
@@ -232,6 +237,18 @@ void oidc_begin(struct oidc_call *call)
 
 /* ---- the token request ------------------------------------------------------------------------*/
 
+/* Ends the call with the verdict on its ID token, and releases `why`. */
+static void oidc_end_verified(struct oidc_call *call, bool is_valid, struct buf *why)
+{
+    if (is_valid) {
+        oidc_end(call, OIDC_DONE);
+    } else {
+        oidc_fail(call, OIDC_REFUSED, "The console rejects the provider's ID token: %.*s",
+                  (int)why->len, (char *)why->data);
+    }
+    buf_release(why);
+}
+
 static void oidc_keys_fetched(void *arg, struct text document, const char *problem)
 {
     struct oidc_call *call = arg;
@@ -240,14 +257,11 @@ static void oidc_keys_fetched(void *arg, struct text document, const char *probl
     if (problem != NULL) {
         oidc_fail(call, OIDC_UNAVAILABLE, "The identity provider's keys cannot be read: %s",
                   problem);
-    } else if (!id_token_verify(text_of(call->tokens.id), document, &oidc->settings, call->nonce,
-                                loop_wall_ms(oidc->loop) / 1000, &why)) {
-        oidc_fail(call, OIDC_REFUSED, "The console rejects the provider's ID token: %.*s",
-                  (int)why.len, (char *)why.data);
-    } else {
-        oidc_end(call, OIDC_DONE);
+        return;
     }
-    buf_release(&why);
+    bool is_valid = id_token_verify(text_of(call->tokens.id), document, &oidc->settings,
+                                    call->nonce, loop_wall_ms(oidc->loop) / 1000, &why);
+    oidc_end_verified(call, is_valid, &why);
 }
 
 /* Returns a copy of the member, or NULL. */
@@ -257,14 +271,19 @@ static char *oidc_copy_token(const json_t *response, const char *name)
     return token[0] != '\0' ? mem_strdup(token) : NULL;
 }
 
-/* Some providers write the lifetime as a string. */
-static uint64_t oidc_lifetime_ns(const json_t *response)
+/* expires_in describes only the access token. Some providers write it as a string. */
+static int64_t oidc_lifetime_s(const struct oidc *oidc, const json_t *response)
 {
+    if (oidc->settings.presents_id_token) {
+        return id_token_lifetime_s(text_of(oidc_member(response, "id_token")),
+                                   loop_wall_ms(oidc->loop) / 1000);
+    }
     int64_t lifetime_s = (int64_t)json_integer_value(json_object_get(response, "expires_in"));
     (void)text_to_i64(text_of(oidc_member(response, "expires_in")), &lifetime_s);
-    lifetime_s = lifetime_s > 0 ? lifetime_s : OIDC_USUAL_LIFETIME_S;
-    return (uint64_t)min_i64(lifetime_s, OIDC_LIFETIME_MAX_S) * NS_PER_S;
+    return lifetime_s > 0 ? lifetime_s : OIDC_USUAL_LIFETIME_S;
 }
+
+static void oidc_request_renewal(struct oidc_call *call, bool names_scope);
 
 static void oidc_tokens_received(void *arg, struct text document, const char *problem)
 {
@@ -272,28 +291,43 @@ static void oidc_tokens_received(void *arg, struct text document, const char *pr
     const struct oidc *oidc = call->oidc;
     json_t *response = oidc_parse(document);
     const char *error = oidc_member(response, "error");
-    bool is_login = call->nonce[0] != '\0';
+    bool is_login = call->old == NULL, presents_id = oidc->settings.presents_id_token;
+    uint64_t lifetime_ns =
+        (uint64_t)min_i64(oidc_lifetime_s(oidc, response), OIDC_LIFETIME_MAX_S) * NS_PER_S;
+    oidc_tokens_release(&call->tokens);
     call->tokens = (struct oidc_tokens){
-        .access = oidc_copy_token(response, "access_token"),
+        .presented = oidc_copy_token(response, presents_id ? "id_token" : "access_token"),
         .refresh = oidc_copy_token(response, "refresh_token"),
-        .id = is_login ? oidc_copy_token(response, "id_token") : NULL,
-        .renew_ns = call->sent_ns + oidc_lifetime_ns(response) / 2,
-        .end_ns = call->sent_ns + oidc_lifetime_ns(response) / 10 * 9,
+        .id = oidc_copy_token(response, "id_token"),
+        .scope = oidc_copy_token(response, "scope"),
+        .renew_ns = call->sent_ns + lifetime_ns / 2,
+        .end_ns = call->sent_ns + lifetime_ns / 10 * 9,
     };
-    if (error[0] != '\0') {
+    if (call->names_scope &&
+        (strcmp(error, "invalid_scope") == 0 || strcmp(error, "invalid_request") == 0)) {
+        oidc_request_renewal(call, false);
+    } else if (error[0] != '\0') {
         oidc_fail_with(call, oauth_error_is_final(text_of(error)) ? OIDC_REFUSED : OIDC_UNAVAILABLE,
                        text_of(error), text_of(oidc_member(response, "error_description")));
     } else if (problem != NULL) {
         oidc_fail(call, OIDC_UNAVAILABLE, "The identity provider's token endpoint fails: %s",
                   problem);
-    } else if (call->tokens.access == NULL || (is_login && call->tokens.id == NULL)) {
+    } else if (!is_login && lifetime_ns == 0 && oidc_member(response, "access_token")[0] != '\0') {
+        oidc_fail(call, OIDC_REFUSED,
+                  "The identity provider has not renewed the ID token, which console.oidc.token=id "
+                  "needs");
+    } else if (call->tokens.presented == NULL || (is_login && call->tokens.id == NULL)) {
         oidc_fail(call, OIDC_UNAVAILABLE, "The identity provider's response lacks the %s token",
-                  call->tokens.access == NULL ? "access" : "ID");
+                  call->tokens.presented == NULL ? oidc_token_name(&oidc->settings) : "ID");
     } else if (is_login) {
         https_get(oidc->loop, oidc_member(oidc->provider, "jwks_uri"), oidc->settings.tls,
                   OIDC_DOCUMENT_MAX, oidc_keys_fetched, call);
     } else {
-        oidc_end(call, OIDC_DONE);
+        struct buf why = { 0 };
+        bool is_valid =
+            !presents_id || id_token_verify_renewed(text_of(call->tokens.id),
+                                                    text_of(call->old->id), &oidc->settings, &why);
+        oidc_end_verified(call, is_valid, &why);
     }
     json_decref(response);
 }
@@ -390,10 +424,27 @@ void oidc_finish(struct oidc_call *call, struct bytes form)
     arena_release(&arena);
 }
 
-void oidc_renew(struct oidc_call *call, const char *refresh_token)
+/* The scope is optional (RFC 6749, 6), but Entra ID needs it. A provider that objects to the scope
+ * is asked again without it. A granted scope may omit "openid", which requests the ID token. */
+static void oidc_request_renewal(struct oidc_call *call, bool names_scope)
 {
+    const struct oidc_settings *settings = &call->oidc->settings;
+    const char *scope = call->old->scope != NULL ? call->old->scope : settings->scope;
     struct buf body = { 0 };
+    call->names_scope = names_scope;
     buf_printf(&body, "grant_type=refresh_token");
-    oidc_put_parameter(&body, "refresh_token", text_of(refresh_token));
+    oidc_put_parameter(&body, "refresh_token", text_of(call->old->refresh));
+    if (names_scope) {
+        oidc_put_parameter(&body, "scope", text_of(scope));
+        if (settings->presents_id_token && !oidc_scope_has_openid(scope)) {
+            oauth_put_encoded(&body, text_of(" openid"));
+        }
+    }
     oidc_request_tokens(call, &body);
+}
+
+void oidc_renew(struct oidc_call *call, const struct oidc_tokens *old)
+{
+    call->old = old;
+    oidc_request_renewal(call, true);
 }

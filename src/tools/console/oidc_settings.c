@@ -4,6 +4,7 @@
 #include "tools/shell/profile.h"
 
 #include <chronik/http/get.h>
+#include <strings.h>
 
 #define OIDC_PREFIX "console.oidc."
 
@@ -19,13 +20,24 @@ bool oidc_is_configured(struct shell *shell)
            profile_setting(shell, OIDC_PREFIX "client.id").len > 0;
 }
 
-static bool oidc_is_root_url(const char *url)
+bool oidc_scope_has_openid(const char *scope)
 {
-    if (!http_url_is_valid(url)) {
+    for (struct text rest = text_of(scope); rest.len > 0;) {
+        if (text_is(text_cut(&rest, ' '), "openid")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The page's URLs are relative, so its path must end in a slash. */
+static bool oidc_is_page_url(const char *url)
+{
+    if (!http_url_is_valid(url) || strpbrk(url, "?#") != NULL) {
         return false;
     }
-    const char *rest = strpbrk(strstr(url, "//") + 2, "/?#");
-    return rest == NULL || strcmp(rest, "/") == 0;
+    const char *slash = strrchr(strstr(url, "//") + 2, '/');
+    return slash == NULL || slash[1] == '\0';
 }
 
 /* Returns NULL, or the fault. */
@@ -41,11 +53,14 @@ static const char *oidc_settings_fault(struct shell *shell, const struct oidc_se
     if (settings->client_id[0] == '\0') {
         return OIDC_PREFIX "client.id is missing: register the console with the provider";
     }
-    if (!oidc_is_root_url(settings->redirect_uri)) {
-        return OIDC_PREFIX "redirect.uri must be the URL at which browsers open the console, as in "
-                           "https://console.example.com/";
+    if (!oidc_is_page_url(settings->redirect_uri)) {
+        return OIDC_PREFIX "redirect.uri must be the URL at which browsers open the console, with "
+                           "a final slash, as in https://tools.example.com/kafka/";
     }
-    if (strstr(arena_printf(&shell->line, " %s ", settings->scope).data, " openid ") == NULL) {
+    if (settings->logout_url[0] != '\0' && !https_url_is_valid(settings->logout_url)) {
+        return OIDC_PREFIX "logout.url must be an https:// URL";
+    }
+    if (!oidc_scope_has_openid(settings->scope)) {
         return OIDC_PREFIX "scope must include openid; separate the scopes by spaces";
     }
     if (!https_url_is_valid(url) || strchr(url, '#') != NULL) {
@@ -66,13 +81,18 @@ bool oidc_settings_read(struct shell *shell, struct oidc_settings *ret_settings)
         .redirect_uri = oidc_setting(shell, OIDC_PREFIX "redirect.uri", ""),
         .scope = oidc_setting(shell, OIDC_PREFIX "scope", "openid"),
         .parameters = oidc_setting(shell, OIDC_PREFIX "parameters", ""),
+        .logout_url = oidc_setting(shell, OIDC_PREFIX "logout.url", ""),
         .user_claim = oidc_setting(shell, "sasl.oauthbearer.sub.claim.name", "sub"),
     };
     const char *skew = oidc_setting(shell, "sasl.oauthbearer.clock.skew.seconds", "30");
     if (!text_to_i64(text_of(skew), &settings.skew_s)) {
         settings.skew_s = -1;
     }
-    const char *fault = oidc_settings_fault(shell, &settings);
+    const char *token = oidc_setting(shell, OIDC_PREFIX "token", "access");
+    settings.presents_id_token = strcasecmp(token, "id") == 0;
+    const char *fault = settings.presents_id_token || strcasecmp(token, "access") == 0
+                            ? oidc_settings_fault(shell, &settings)
+                            : OIDC_PREFIX "token must be access or id";
     if (fault != NULL) {
         shell_fail(shell, CTL_MISCONFIGURED, "%s", fault);
         return false;

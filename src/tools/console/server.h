@@ -67,7 +67,7 @@ struct visitor {
     uint64_t end_ns; /* of the login's lifetime */
     struct timer expiry;
 
-    /* Of a login by single sign-on; otherwise zeroed. The access token is in the identity. */
+    /* Of a login by single sign-on; otherwise zeroed. The presented token is in the identity. */
     struct oidc_tokens tokens;
     struct oidc_call renewal;
     bool is_renewing;
@@ -90,10 +90,10 @@ struct visitor *visitor_find(struct console *console, struct text key);
 /* Takes the tokens of a successful call. Returns false after making the call a failure. */
 bool visitor_take_tokens(struct visitor *visitor, struct oidc_call *call);
 
-/* Starts to renew the access token, if that is due. The end calls dispatch_advance(). */
+/* Starts to renew the token, if that is due. The end calls dispatch_advance(). */
 void visitor_renew(struct visitor *visitor);
 
-/* Returns true if the visitor can make no query before its access token is renewed. */
+/* Returns true if the visitor can make no query before its token is renewed. */
 bool visitor_needs_token(const struct visitor *visitor);
 
 bool visitor_is_same_user(const struct visitor *a, const struct visitor *b);
@@ -117,7 +117,7 @@ void dispatch_login(struct visitor *visitor, struct http_request *request);
 /* Responds with the result of oidc_begin(). */
 void dispatch_sso_begin(struct visitor *visitor, struct http_request *request);
 
-/* Like dispatch_login(), with the access token from oidc_finish(). */
+/* Like dispatch_login(), with the token from oidc_finish(). */
 void dispatch_sso_finish(struct visitor *visitor, struct http_request *request);
 
 /* Starts the tasks that may run. Drops the tasks whose page was left, or whose login has ended. */

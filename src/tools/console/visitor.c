@@ -1,6 +1,6 @@
 /* The logins of a console. A login ends when its user logs out, when it is idle or too old, when
  * the cluster refuses its credentials, or when the same user has too many newer logins. A login by
- * single sign-on also ends when its access token expires and the provider does not renew it. */
+ * single sign-on also ends when its token expires and the provider does not renew it. */
 #include "server.h"
 
 #include <chronik/base/hex.h>
@@ -161,10 +161,11 @@ void visitor_challenge(const struct console *console, struct http_request *reque
 bool visitor_take_tokens(struct visitor *visitor, struct oidc_call *call)
 {
     struct oidc_tokens *own = &visitor->tokens, *received = &call->tokens;
-    if (!identity_set_token(&visitor->identity, text_of(received->access),
+    if (!identity_set_token(&visitor->identity, text_of(received->presented),
                             call->oidc->settings.user_claim)) {
         call->result = OIDC_REFUSED;
-        buf_printf(&call->text, "The provider's access token is malformed, or exceeds 16 KiB");
+        buf_printf(&call->text, "The provider's %s token is malformed, or exceeds 16 KiB",
+                   oidc_token_name(&call->oidc->settings));
         return false;
     }
     if (received->refresh != NULL) {
@@ -174,14 +175,15 @@ bool visitor_take_tokens(struct visitor *visitor, struct oidc_call *call)
     }
     if (own->id == NULL) {
         own->id = received->id;
-        received->id = NULL;
+        own->scope = received->scope;
+        received->id = received->scope = NULL;
     }
     own->renew_ns = received->renew_ns;
     own->end_ns = received->end_ns;
     return true;
 }
 
-/* While the provider is unavailable, the login stays, and its access token serves to its end. */
+/* While the provider is unavailable, the login stays, and its token serves to its end. */
 static void visitor_renewed(struct oidc_call *call)
 {
     struct visitor *visitor = container_of(call, struct visitor, renewal);
@@ -190,7 +192,8 @@ static void visitor_renewed(struct oidc_call *call)
     if (call->result == OIDC_DONE && visitor_take_tokens(visitor, call)) {
         dispatch_forget(visitor);
     } else {
-        shell_note(console->shell, "an access token was not renewed: %.*s", (int)call->text.len,
+        shell_note(console->shell, "an %s token was not renewed: %.*s",
+                   oidc_token_name(&call->oidc->settings), (int)call->text.len,
                    (char *)call->text.data);
     }
     if (call->result == OIDC_REFUSED) {
@@ -214,7 +217,7 @@ void visitor_renew(struct visitor *visitor)
         visitor->is_renewing = true;
         visitor->renewal =
             (struct oidc_call){ .oidc = visitor->console->oidc, .done = visitor_renewed };
-        oidc_renew(&visitor->renewal, visitor->tokens.refresh);
+        oidc_renew(&visitor->renewal, &visitor->tokens);
     }
 }
 

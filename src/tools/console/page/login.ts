@@ -3,7 +3,7 @@
 
 import { connection } from "./ask";
 import { button, Child, h, show, written } from "./dom";
-import { post, sharedKey, shareKey } from "./post";
+import { KEY, post, sharedKey, shareKey } from "./post";
 import { forget } from "./samples";
 
 /** A login by single sign-on that this tab has begun. */
@@ -24,14 +24,14 @@ const METHODS: { [method: string]: [string, string, string] } = {
 
 function restart(): void {
     forget();
-    sessionStorage.removeItem("key");
+    sessionStorage.removeItem(KEY);
     location.reload();
 }
 
 /** Follows the logins and logouts of other tabs. */
 export function followTabs(): void {
     const follow = (): void => {
-        if (sessionStorage.getItem("key") === null && sharedKey() !== window.key) {
+        if (sessionStorage.getItem(KEY) === null && sharedKey() !== window.key) {
             restart();
         }
     };
@@ -58,7 +58,7 @@ async function logIn(path: string, words: string[]): Promise<void> {
 }
 
 async function beginSignOn(): Promise<void> {
-    const [ticket, url] = await request("/sso/begin", []);
+    const [ticket, url] = await request("sso/begin", []);
     const pending: Pending = { ticket, place: location.hash };
     sessionStorage.setItem("pending", JSON.stringify(pending));
     location.assign(url);
@@ -74,9 +74,9 @@ export function finishSignOn(): void {
     const query = location.search.slice(1);
     const pending: Pending | null = JSON.parse(sessionStorage.getItem("pending") ?? "null");
     sessionStorage.removeItem("pending");
-    history.replaceState(null, "", "/" + (pending?.place ?? ""));
+    history.replaceState(null, "", "./" + (pending?.place ?? ""));
     showAlone("Logging in \u2026");
-    logIn("/sso/finish", [pending?.ticket ?? "", query]).catch((error: Error) =>
+    logIn("sso/finish", [pending?.ticket ?? "", query]).catch((error: Error) =>
         showAlone(
             "The login has failed",
             h("p", { class: "bad", role: "alert" }, written(error.message)),
@@ -85,12 +85,12 @@ export function finishSignOn(): void {
     );
 }
 
-export async function logOut(): Promise<void> {
+export async function logOut(visitsProvider: boolean): Promise<void> {
     connection.needsLogin = () => {}; // a reload would cancel the visit to the provider
-    const [, providerUrl] = await request("/logout", []).catch(() => []);
+    const [, providerUrl] = await request("logout", []).catch(() => []);
     shareKey("");
     history.replaceState(null, "", "#/");
-    if (providerUrl) {
+    if (providerUrl && visitsProvider) {
         forget();
         show(document.body);
         location.assign(providerUrl);
@@ -143,7 +143,7 @@ function credentialsForm(usual: string): HTMLElement {
     method.addEventListener("change", draw);
     form.addEventListener("submit", async (event) => {
         event.preventDefault();
-        await attempt(go, status, () => logIn("/login", [method.value, user.value, secret.value]));
+        await attempt(go, status, () => logIn("login", [method.value, user.value, secret.value]));
         secret.select();
     });
     draw();
@@ -160,7 +160,7 @@ export function showLogin(methods: string): void {
         restart(); // another tab has logged in or out, or the address had a key
     } else if (usual === "ANONYMOUS") {
         show(document.body, status);
-        logIn("/login", []).catch((error: Error) => show(status, written(error.message)));
+        logIn("login", []).catch((error: Error) => show(status, written(error.message)));
     } else if (signOn) {
         const go = button(
             "Log in with single sign-on",

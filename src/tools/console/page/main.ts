@@ -1,7 +1,7 @@
 // The frame around all pages: navigation, the banner of a lost connection, theme and keys.
 
 import { access } from "./access";
-import { ask, connection } from "./ask";
+import { ask, connection, repeat } from "./ask";
 import { forgetFilters } from "./browse";
 import { clients } from "./clients";
 import { button, h, icon, show, written } from "./dom";
@@ -87,6 +87,7 @@ const main = h("main", { id: "main", tabindex: -1 });
 const menu = h("nav", { "aria-label": "Pages" });
 const banner = h("div", { class: "banner", role: "status" });
 const cluster = h("p", { class: "cluster" });
+const logout = button("Log out", () => void logOut(true), { class: "session" });
 let left = new AbortController();
 
 // ---- pages --------------------------------------------------------------------------------------
@@ -194,8 +195,23 @@ async function drawCluster(): Promise<void> {
         user ? h("span", { class: isShared && "session" }, "as ", written(user)) : null,
         connection.readsOnly ? h("span", null, "read only") : null,
         h("span", { title: version }, "chronikctl " + version.split("+")[0]),
-        isShared && user ? button("Log out", () => void logOut(), { class: "session" }) : null,
+        isShared && user ? logout : null,
     );
+}
+
+/** While queries fail or hang, as in an outage of the identity provider, the person can still end
+ * the session, and log in with a password. */
+function loadCluster(): void {
+    const loaded = new AbortController();
+    const offerLogout = (): void => {
+        if (connection.isShared && !cluster.hasChildNodes()) {
+            const change = button("Change login", () => void logOut(false), { class: "session" });
+            show(cluster, change, logout);
+        }
+    };
+    connection.isShared = window.key?.startsWith("s") ?? false; // see visitor_new()
+    setTimeout(offerLogout, 2000);
+    repeat(5000, loaded.signal, () => drawCluster().then(() => loaded.abort()), offerLogout);
 }
 
 // ---- preferences --------------------------------------------------------------------------------
@@ -335,7 +351,7 @@ async function start(): Promise<void> {
         event.preventDefault();
         main.focus();
     };
-    const logo = h("img", { src: "/icon.svg", alt: "" });
+    const logo = h("img", { src: "icon.svg", alt: "" });
     const brand = h("a", { class: "brand", href: "#/" }, logo, "chronik");
     document.body.append(
         h("a", { class: "skip", href: "#main", onclick: skip }, "To the content"),
@@ -344,7 +360,7 @@ async function start(): Promise<void> {
     );
     drawBanner();
     followTabs();
-    void drawCluster().catch(() => {});
+    loadCluster();
     await loadRights();
     drawMenu();
     addEventListener("hashchange", navigate);

@@ -56,7 +56,8 @@ function titleOf({ check }: Check): string {
 
 function verdict(checks: Check[]): HTMLElement {
     const bad = checks.filter((check) => check.state === "bad");
-    const notes = checks.filter((check) => check.state === "note");
+    // The note "reports" is permanent for a user without rights on the cluster.
+    const notes = checks.filter(({ check, state }) => state === "note" && check !== "reports");
     return h(
         "section",
         { class: "verdict " + (bad.length ? "bad" : "good") },

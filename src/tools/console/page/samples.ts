@@ -1,5 +1,7 @@
 // What numbers were in the last hour: noted whenever the page has shown one, kept by this tab.
 
+import { storageName } from "./post";
+
 export interface Sample {
     time: number;
     value: number;
@@ -8,20 +10,21 @@ export interface Sample {
 const HOUR = 3600e3,
     STEP = 5e3,
     SERIES_MAX = 120;
+const STORED = storageName("samples");
 const all = new Map<string, Sample[]>();
 
 export function restore(): void {
-    for (const [name, samples] of JSON.parse(sessionStorage.getItem("samples") ?? "[]")) {
+    for (const [name, samples] of JSON.parse(sessionStorage.getItem(STORED) ?? "[]")) {
         all.set(name, samples);
     }
     addEventListener("pagehide", () => {
-        sessionStorage.setItem("samples", JSON.stringify([...all]));
+        sessionStorage.setItem(STORED, JSON.stringify([...all]));
     });
 }
 
 export function forget(): void {
     all.clear();
-    sessionStorage.removeItem("samples");
+    sessionStorage.removeItem(STORED);
 }
 
 export function note(name: string, value: number): Sample[] {

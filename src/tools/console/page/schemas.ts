@@ -3,11 +3,12 @@
 
 import { Schema } from "./avro";
 import { button, h, show } from "./dom";
+import { storageName } from "./post";
 
 const known = new Map<number, Schema | null>();
 
 export function schemaOf(id: number): Schema | null {
-    const text = localStorage.getItem("schema " + id);
+    const text = localStorage.getItem(storageName("schema " + id));
     if (!known.has(id)) {
         known.set(id, text === null ? null : (JSON.parse(text) as Schema));
     }
@@ -40,13 +41,13 @@ export function askForSchema(id: number, done: () => void): void {
     const dialog = h("dialog"),
         form = h("form", { method: "dialog" });
     const close = (): void => dialog.close();
-    text.value = localStorage.getItem("schema " + id) ?? "";
+    text.value = localStorage.getItem(storageName("schema " + id)) ?? "";
     form.addEventListener("submit", (event) => {
         try {
             if (text.value.trim() === "") {
-                localStorage.removeItem("schema " + id);
+                localStorage.removeItem(storageName("schema " + id));
             } else {
-                localStorage.setItem("schema " + id, JSON.stringify(read(text.value)));
+                localStorage.setItem(storageName("schema " + id), JSON.stringify(read(text.value)));
             }
             known.delete(id);
             done();
