@@ -13,10 +13,12 @@ struct references {
     const char *(*variable)(void *arg, const char *name); /* environment variable, or NULL */
     const char *(*setting)(void *arg, const char *name);  /* setting of the same file, or NULL */
     void *arg;
+    bool keeps_line_break; /* see references_resolve() */
 };
 
 /* Appends the value with its references resolved. Returns false if one cannot be resolved; `out`
- * then gets an error message. */
+ * then gets an error message. A source that has only one line loses its final line break, which
+ * `echo` and editors add. Longer sources, such as PEM files, stay whole for concatenation. */
 bool references_resolve(const struct references *refs, struct text value, struct buf *out);
 
 /* Calls `visit` for each file that the references name. */

@@ -23,7 +23,7 @@ static const char *resolve_setting(void *arg, const char *name)
 bool options_resolve(const struct options *o, char *const *env, struct text value, struct buf *out)
 {
     struct resolving resolving = { o, env };
-    const struct references refs = { resolve_variable, resolve_setting, &resolving };
+    const struct references refs = { resolve_variable, resolve_setting, &resolving, false };
     return references_resolve(&refs, value, out);
 }
 

@@ -182,6 +182,11 @@ bool references_resolve(const struct references *refs, struct text value, struct
             out->len -= before - keep;
             return false;
         }
+        if (!refs->keeps_line_break && out->len > before) {
+            struct text rest = text_part((char *)out->data + before, out->len - before);
+            struct text line = text_cut_line(&rest);
+            out->len = text_trim(rest).len == 0 ? before + line.len : out->len;
+        }
         const char *after = r.whole.data + r.whole.len;
         value = text_part(after, (size_t)(value.data + value.len - after));
     }

@@ -268,6 +268,19 @@ static bool parse_list(const struct config_def *def, struct text value, struct b
     return ok;
 }
 
+/* Returns true for a number that only letters follow, as in "100Gi" or "7 days". */
+static bool config_value_has_unit(struct text value)
+{
+    size_t end = value.len, at = 0;
+    while (end > 0 && isalpha((uint8_t)value.data[end - 1])) {
+        end--;
+    }
+    while (at < end && strchr("0123456789. ", value.data[at]) != NULL) {
+        at++;
+    }
+    return at > 0 && at == end && end < value.len;
+}
+
 bool config_parse(const struct config_def *def, struct text value, struct buf *out)
 {
     size_t keep = out->len;
@@ -307,7 +320,13 @@ bool config_parse(const struct config_def *def, struct text value, struct buf *o
     if (def->type != CONFIG_LIST) {
         ok = ok && word_allowed(def, config_value_since(out, keep));
     }
-    return ok || config_value_refuse(def, keep, out);
+    if (!ok) {
+        config_value_refuse(def, keep, out);
+    }
+    if (!ok && is_number(def->type) && !is_fixed(def) && config_value_has_unit(value)) {
+        buf_printf(out, ", as a plain number without a unit");
+    }
+    return ok;
 }
 
 /* ---- share.auto.offset.reset ------------------------------------------------------------------*/

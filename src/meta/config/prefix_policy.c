@@ -153,6 +153,22 @@ static bool policy_parse_allowed(const struct config_def *def, struct text list,
     return true;
 }
 
+/* Returns a sentence with the rules for a subject, or "" if `subject` has no rules. */
+static const char *policy_suggest_rules(struct text subject, struct arena *arena)
+{
+    struct policy_rule rule;
+    struct text min = arena_printf(arena, "min.%.*s", TEXT_ARG(subject));
+    struct text allowed = arena_printf(arena, "allowed.%.*s", TEXT_ARG(subject));
+    if (policy_rule_find(min, &rule)) {
+        return arena_printf(arena, " To limit this value, use %s or max.%.*s.", min.data,
+                            TEXT_ARG(subject))
+            .data;
+    }
+    return policy_rule_find(allowed, &rule)
+               ? arena_printf(arena, " To limit this value, use %s.", allowed.data).data
+               : "";
+}
+
 struct text policy_rule_parse(struct text name, struct text value, struct arena *arena,
                               struct text *ret_message)
 {
@@ -160,12 +176,13 @@ struct text policy_rule_parse(struct text name, struct text value, struct arena 
     struct policy_rule rule;
     struct buf out = { 0 };
     if (!policy_rule_find(name, &rule)) {
+        name = text_head(name, POLICY_SHOWN_BYTES);
         *ret_message = arena_printf(
             arena,
-            "Unknown rule: %.*s. The rules are " POLICY_BUDGET_PARTITIONS ", " POLICY_BUDGET_BYTES
+            "Unknown rule: %.*s.%s The rules are " POLICY_BUDGET_PARTITIONS ", " POLICY_BUDGET_BYTES
             ", min.NAME and max.NAME for partitions, replication.factor and numeric topic "
             "settings, and allowed.NAME for other topic settings.",
-            TEXT_ARG(text_head(name, POLICY_SHOWN_BYTES)));
+            TEXT_ARG(name), policy_suggest_rules(name, arena));
         return TEXT_NULL;
     }
     const struct config_def number = { .type = policy_is_ratio(&rule) ? CONFIG_DOUBLE : CONFIG_LONG,

@@ -119,13 +119,15 @@ bool groups_find(struct admin *admin, const char *const *names, size_t n, struct
 }
 
 /* Takes those of all groups that the name fits, unless an earlier name has taken them. Returns
- * false if the name fits no group. */
+ * false if the name fits no group. The id of an existing group is never a glob pattern. */
 static bool groups_match(const struct groups *all, const char *wanted, bool is_regex,
                          bool *is_taken, struct groups *groups)
 {
+    const struct group *exact = is_regex ? NULL : groups_get(all, text_of(wanted));
     bool is_found = false;
     for (size_t i = 0; i < all->n; i++) {
-        if (name_matches(wanted, is_regex, all->items[i].id)) {
+        if (exact != NULL ? exact == &all->items[i]
+                          : name_matches(wanted, is_regex, all->items[i].id)) {
             if (!is_taken[i]) {
                 groups->items[groups->n++] = all->items[i];
             }

@@ -17,7 +17,7 @@ bool name_matches(const char *wanted, bool is_regex, struct text name)
         pattern_free(pattern);
         return matches;
     }
-    if (!name_is_pattern(wanted, false)) {
+    if (!name_is_pattern(wanted, false) || text_is(name, wanted)) {
         return text_is(name, wanted);
     }
     char *terminated = text_dup(name);

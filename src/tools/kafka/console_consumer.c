@@ -242,7 +242,8 @@ static struct text console_client_property(struct kafka *k, const char *name)
 static bool console_read_membership(struct kafka *k, struct consume *to)
 {
     enum { STATIC_SESSION_MS = 45000 }; /* session timeout of Java's consumer */
-    struct text group = console_client_property(k, "group.id"),
+    bool needs_group = !kafka_has(k, "group") && !kafka_has(k, "partition");
+    struct text group = needs_group ? console_client_property(k, "group.id") : TEXT_NULL,
                 instance = console_client_property(k, "group.instance.id"),
                 session = console_client_property(k, "session.timeout.ms");
     int64_t session_ms = instance.data != NULL ? STATIC_SESSION_MS : 0;
@@ -258,7 +259,7 @@ static bool console_read_membership(struct kafka *k, struct consume *to)
         return false;
     }
     to->group = kafka_value(k, "group");
-    if (to->group == NULL && group.len > 0 && !kafka_has(k, "partition")) {
+    if (group.len > 0) {
         to->group = arena_printf(&k->shell.line, "%.*s", TEXT_ARG(group)).data;
     }
     if (instance.data != NULL) {
@@ -355,6 +356,9 @@ static void console_consumer_run(struct kafka *k)
         consume.is_committed =
             text_is(level != NULL ? text_of(level) : console_client_property(k, "isolation.level"),
                     "read_committed");
+        if (k->shell.has_broken_reference) {
+            return;
+        }
         consume_run(&consume);
         kafka_error_line(k, "Processed a total of %llu messages", (unsigned long long)consume.n);
     }
@@ -413,6 +417,9 @@ static void console_share_consumer_run(struct kafka *k)
         struct text group = console_client_property(k, "group.id");
         consume.group = group.len > 0 ? arena_printf(&k->shell.line, "%.*s", TEXT_ARG(group)).data
                                       : "console-share-consumer";
+    }
+    if (k->shell.has_broken_reference) {
+        return;
     }
     printer.delivery = console_shows(k, "print.delivery", false);
     printer.delivery_count = &consume.delivery_count;

@@ -67,18 +67,20 @@ static const char *profile_provider(void *arg, const char *name)
                               : NULL;
 }
 
-/* Expands the references in the value; on failure `*why` has the reason. */
-static struct text profile_resolve(struct shell *shell, struct text content, struct text value,
-                                   struct text *why)
+/* Expands the references in a setting's value; on failure `*why` has the reason. */
+static struct text profile_resolve(struct shell *shell, struct text content, struct text name,
+                                   struct text value, struct text *why)
 {
     struct profile_source source = { shell, content };
-    const struct references refs = { profile_environment, profile_provider, &source };
+    /* The password-env of a resource file can create a password that ends in a line break. */
+    const struct references refs = { profile_environment, profile_provider, &source,
+                                     .keeps_line_break = profile_is(name, "sasl.password") };
     struct buf resolved = { 0 };
     bool ok = references_resolve(&refs, value, &resolved);
     struct text result = arena_text(&shell->line, text_part((char *)resolved.data, resolved.len));
     buf_release(&resolved);
     if (!ok) {
-        *why = result;
+        *why = arena_printf(&shell->line, "%.*s: %.*s", TEXT_ARG(name), TEXT_ARG(result));
     }
     if (!ok || value.data == NULL) {
         return TEXT_NULL;
@@ -105,14 +107,44 @@ static void profile_take(struct shell *shell, struct text content, struct profil
         name = text_visible(name);
         for (size_t i = 0; i < countof(fields); i++) {
             if (profile_is(name, fields[i].name)) {
-                *fields[i].to = profile_resolve(shell, content, text_visible(value), &to->problem);
+                *fields[i].to =
+                    profile_resolve(shell, content, name, text_visible(value), &to->problem);
             }
         }
         for (unsigned i = 0; i < TLS_SETTINGS; i++) {
             if (profile_is(name, tls_setting_name(i)) ||
                 (PROFILE_RDKAFKA[i] != NULL && profile_is(name, PROFILE_RDKAFKA[i]))) {
-                to->tls[i] = profile_resolve(shell, content, text_visible(value), &to->problem);
+                to->tls[i] =
+                    profile_resolve(shell, content, name, text_visible(value), &to->problem);
             }
+        }
+    }
+}
+
+void profile_warn_of_line_break(struct shell *shell, const char *source, struct text password)
+{
+    if (password.len > 0 && memchr("\r\n", password.data[password.len - 1], 2) != NULL) {
+        shell_note(
+            shell,
+            "warning: the value of %s ends in a line break, which counts as a part of the "
+            "password. To omit the line break, write the secret with printf instead of echo.",
+            source);
+    }
+}
+
+/* Warns of values such as ${SECRET}, which a template has left behind. */
+static void profile_warn_of_placeholders(struct shell *shell, const char *path, struct text content)
+{
+    struct properties properties = { .rest = content };
+    struct text name, value;
+    while (properties_next(&properties, &shell->line, &name, &value)) {
+        value = text_visible(value);
+        if (text_starts_with(value, "${") && value.data[value.len - 1] == '}' &&
+            memchr(value.data, ':', value.len) == NULL) {
+            shell_note(shell,
+                       "%s: warning: the value of %.*s is taken literally. Refer to a variable as "
+                       "${env:NAME}.",
+                       path, TEXT_ARG(name));
         }
     }
 }
@@ -150,6 +182,7 @@ static struct text profile_find_login(struct shell *shell, struct profile *p,
                          "sasl.mechanism=GSSAPI takes a keytab or a ticket cache, not a password")
                    : profile_open_kerberos(shell, p->all, jaas, to);
     }
+    profile_warn_of_line_break(shell, "sasl.password", p->password);
     if (to->user.len == 0 || to->password.len == 0) {
         return text_of("user or password is missing: sasl.jaas.config=... username=\"NAME\" "
                        "password=\"PASSWORD\";");
@@ -214,8 +247,10 @@ static bool profile_load(struct shell *shell, const char *path, struct client_op
         shell_fail(shell, CTL_MISCONFIGURED, "%s: %s", path, strerror(-error));
         return false;
     }
+    shell->has_broken_reference = false;
+    profile_warn_of_placeholders(shell, path, profile.all);
     struct text why = profile_check(shell, &profile, &to->login);
-    if (why.data != NULL) {
+    if (why.data != NULL && !shell->has_broken_reference) {
         shell_fail(shell, CTL_MISCONFIGURED, "%s: %.*s", path, TEXT_ARG(why));
     }
     to->bootstrap = profile.bootstrap;
@@ -223,7 +258,7 @@ static bool profile_load(struct shell *shell, const char *path, struct client_op
     shell->login = to->login;
     shell->admin->is_read_only = profile_is(profile.read_only, "true");
     shell->has_colour = shell->has_colour && !setting_is_false(profile.colour);
-    return why.data == NULL;
+    return why.data == NULL && !shell->has_broken_reference;
 }
 
 struct text profile_setting(struct shell *shell, const char *name)
@@ -233,8 +268,19 @@ struct text profile_setting(struct shell *shell, const char *name)
 
 struct text profile_setting_in(struct shell *shell, struct text content, const char *name)
 {
-    struct text why;
-    return profile_resolve(shell, content, profile_written(shell, content, name), &why);
+    struct text why = TEXT_NULL, value = profile_lookup(shell, content, name, &why);
+    if (why.data != NULL && !shell->has_broken_reference) {
+        shell->has_broken_reference = true;
+        shell_fail(shell, CTL_MISCONFIGURED, "%.*s", TEXT_ARG(why));
+    }
+    return value;
+}
+
+struct text profile_lookup(struct shell *shell, struct text content, const char *name,
+                           struct text *why)
+{
+    return profile_resolve(shell, content, text_of(name), profile_written(shell, content, name),
+                           why);
 }
 
 bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary)

@@ -30,11 +30,20 @@ const char *profile_current(struct shell *shell);
 /* Returns true if the value of the setting must not be shown. */
 bool profile_is_secret(struct text name);
 
-/* The value of any setting in the file that was read; null if it is not there. */
+/* The value of any setting in the file that was read; null if it is not there. A reference that
+ * cannot be resolved is reported, and sets `shell->has_broken_reference`. The caller must stop,
+ * instead of using a default. */
 struct text profile_setting(struct shell *shell, const char *name);
 
 /* Like profile_setting(), for the text of another file. */
 struct text profile_setting_in(struct shell *shell, struct text content, const char *name);
+
+/* Like profile_setting_in(), but sets `*why` instead of reporting a failure. */
+struct text profile_lookup(struct shell *shell, struct text content, const char *name,
+                           struct text *why);
+
+/* Warns if a password ends in a line break. `source` names the password's setting. */
+void profile_warn_of_line_break(struct shell *shell, const char *source, struct text password);
 
 /* Reads these settings of a file. Returns false if it is unreadable. */
 struct profile_summary {

@@ -91,7 +91,8 @@ struct shell {
     struct text trust[TLS_SETTINGS]; /* the TLS settings of --command-config */
     struct client_login login;
     bool has_login;
-    bool has_colour; /* the profile does not turn it off */
+    bool has_broken_reference; /* profile_setting() has reported a failure */
+    bool has_colour;           /* the profile does not turn it off */
 
     /* Prints a failure; NULL: as a line on standard error. */
     void (*on_failure)(struct shell *shell, const char *why);

@@ -1,6 +1,7 @@
 /* Reads and writes numbers with units. */
 #include "units.h"
 
+#include <chronik/base/encoding.h>
 #include <chronik/meta/config.h>
 
 #include <ctype.h>
@@ -10,15 +11,20 @@
 struct unit {
     const char *name;
     int64_t factor;
+    const char *synonyms; /* separated by commas */
 };
 
 static const struct unit TIMES[] = {
-    { "ms", 1 },      { "s", 1000 },     { "m", 60000 },
-    { "h", 3600000 }, { "d", 86400000 }, { "w", 604800000 },
+    { "ms", 1, "millisecond,milliseconds" }, { "s", 1000, "sec,second,seconds" },
+    { "m", 60000, "min,minute,minutes" },    { "h", 3600000, "hour,hours" },
+    { "d", 86400000, "day,days" },           { "w", 604800000, "week,weeks" },
 };
+
+/* "100m" and "100Mb" are no sizes, because they can mean minutes and bits. */
 static const struct unit SIZES[] = {
-    { "K", INT64_C(1) << 10 }, { "M", INT64_C(1) << 20 }, { "G", INT64_C(1) << 30 },
-    { "T", INT64_C(1) << 40 }, { "P", INT64_C(1) << 50 },
+    { "K", INT64_C(1) << 10, "Ki,KB,KiB,k,kB" }, { "M", INT64_C(1) << 20, "Mi,MB,MiB" },
+    { "G", INT64_C(1) << 30, "Gi,GB,GiB" },      { "T", INT64_C(1) << 40, "Ti,TB,TiB" },
+    { "P", INT64_C(1) << 50, "Pi,PB,PiB" },
 };
 
 /* Redpanda's names of settings. */
@@ -62,6 +68,15 @@ static bool units_parse_number(struct text *rest, int64_t *ret_thousandths)
     return ok;
 }
 
+static bool unit_has_name(const struct unit *unit, struct text name)
+{
+    bool has = text_is(name, unit->name);
+    for (struct text rest = text_of(unit->synonyms); !has && rest.len > 0;) {
+        has = text_equal(text_cut(&rest, ','), name);
+    }
+    return has;
+}
+
 static bool units_parse(struct text t, const struct unit *units, size_t n_units, int64_t *ret_n)
 {
     int64_t thousandths, n;
@@ -69,7 +84,7 @@ static bool units_parse(struct text t, const struct unit *units, size_t n_units,
         return false;
     }
     for (size_t i = 0; i < n_units; i++) {
-        if (text_is(t, units[i].name)) {
+        if (unit_has_name(&units[i], text_visible(t))) {
             /* Whole numbers lose nothing; others are a fraction of a unit. */
             bool whole = thousandths % 1000 == 0;
             bool fits = !__builtin_mul_overflow(whole ? thousandths / 1000 : thousandths,
@@ -89,7 +104,7 @@ bool units_parse_time(struct text t, int64_t *ret_ms)
     size_t len = 0;
     int64_t sum = 0, ms;
     for (size_t i = is_iso; ok && i < t.len; i++) {
-        if (is_iso && t.data[i] == 'T' && len == 0) {
+        if (len == 0 && i > 0 && t.data[i] == (is_iso ? 'T' : ' ')) {
             continue;
         }
         term[len++] = is_iso ? (char)tolower((unsigned char)t.data[i]) : t.data[i];
@@ -110,9 +125,6 @@ bool units_parse_time(struct text t, int64_t *ret_ms)
 
 bool units_parse_bytes(struct text t, int64_t *ret_bytes)
 {
-    if (t.len > 2 && t.data[t.len - 1] == 'B') {
-        t.len -= t.data[t.len - 2] == 'i' ? 2 : 1;
-    }
     return units_parse(t, SIZES, countof(SIZES), ret_bytes);
 }
 
@@ -173,6 +185,42 @@ struct text setting_value(struct text name, struct text value, struct arena *are
     bool has_unit = (units_ends_with(name, ".ms") && units_parse_time(value, &n)) ||
                     (units_ends_with(name, ".bytes") && units_parse_bytes(value, &n));
     return has_unit ? arena_printf(arena, "%lld", (long long)n) : value;
+}
+
+/* Returns true if a regular expression has a comma outside brackets and braces. */
+static bool setting_has_bare_comma(struct text pattern)
+{
+    int depth = 0;
+    for (size_t i = 0; i < pattern.len; i++) {
+        char c = pattern.data[i];
+        depth += (c == '[' || c == '{') - (c == ']' || c == '}');
+        if (c == ',' && depth == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool setting_is_topic_pattern(struct text name)
+{
+    return units_ends_with(name, "name.pattern") || units_ends_with(name, "exempt.pattern");
+}
+
+const char *setting_mistake(struct text name, struct text value)
+{
+    int64_t n;
+    bool has_unit = value.len > 0 && isdigit((unsigned char)value.data[0]) &&
+                    isalpha((unsigned char)value.data[value.len - 1]);
+    if (has_unit && units_ends_with(name, ".ms") && !units_parse_time(value, &n)) {
+        return "is not a valid time. The units are ms, s, m, h, d and w, as in 7d or 1.5h";
+    }
+    if (has_unit && units_ends_with(name, ".bytes") && !units_parse_bytes(value, &n)) {
+        return "is not a valid size. The units are K, M, G, T and P, as in 1.5G, 100Gi or 100 GB";
+    }
+    if (setting_is_topic_pattern(name) && setting_has_bare_comma(value)) {
+        return "has a comma, which no topic name has. Separate alternatives with |";
+    }
+    return NULL;
 }
 
 struct text setting_display(struct text name, struct text value, struct arena *arena)

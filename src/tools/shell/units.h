@@ -4,10 +4,10 @@
 
 #include <chronik/base/arena.h>
 
-/* "500ms", "10s", "5m", "2h", "7d", "4w"; milliseconds. Returns false if it is no time. */
+/* "500ms", "10s", "5m", "2h", "7d", "4w" or "7 days". Returns false if it is no time. */
 bool units_parse_time(struct text t, int64_t *ret_ms);
 
-/* "512K", "10G", "1.5T", also with B or iB after the letter. K is 1,024 bytes. */
+/* "512K", "10 G", "1.5T", also with i, B or iB after the letter. K is 1,024 bytes. */
 bool units_parse_bytes(struct text t, int64_t *ret_bytes);
 
 /* Return true for "true", or for "false", in any case and with any white space around it. */
@@ -23,6 +23,12 @@ struct text setting_value(struct text name, struct text value, struct arena *are
 
 /* The reverse: "7d" for 604800000. The value is unchanged unless a unit divides it. */
 struct text setting_display(struct text name, struct text value, struct arena *arena);
+
+/* Returns true for the settings and rules whose value is one regular expression for topic names. */
+bool setting_is_topic_pattern(struct text name);
+
+/* Returns NULL, or words that continue "NAME=VALUE" and say why the value cannot be meant. */
+const char *setting_mistake(struct text name, struct text value);
 
 /* The full name of a setting: "retention.ms" for retention=7d, "retention.bytes" for
  * retention=10G. */

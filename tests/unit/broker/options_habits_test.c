@@ -88,7 +88,7 @@ static void references_are_resolved_in_file_and_environment_only(void **state)
     free(reference);
     snprintf(dir_reference, sizeof dir_reference, "SOURCE=%s", s->file);
     env(s, dir_reference);
-    env(s, "POD=pod-1");
+    env(s, "POD=pod-1\r\n"); /* the line break is dropped */
     char first[64];
     snprintf(first, sizeof first, "%s", s->file);
     char *content = mem_sprintf("broker.rack=r-${env:POD}-${mine:%s:rack}\n"

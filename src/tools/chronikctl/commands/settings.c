@@ -219,7 +219,7 @@ static void settings_add(struct ctl *ctl, struct settings_changes *changes, cons
     struct text value = text_of(pair), name = text_cut(&value, '=');
     value = value.data != NULL ? value : text_of("");
     name = setting_name(name, value, &ctl->admin.arena);
-    warn_of_missing_unit(ctl, name, value);
+    warn_of_setting(ctl, name, value);
     changes->items[changes->n++] = (struct incremental_alter_configs_request_config){
         .name = name,
         .config_operation = SETTINGS_SET,
@@ -468,6 +468,7 @@ void run_group_alter(struct ctl *ctl)
     struct text *names = ctl_items(ctl, ctl->args.n_names, text);
     for (size_t i = 0; i < ctl->args.n_names; i++) {
         names[i] = text_of(ctl->args.names[i]);
+        warn_of_group_pattern(ctl, "", names[i]);
     }
     const struct admin_resources of = { RESOURCE_GROUP, names, ctl->args.n_names, CLIENT_ANY };
     if (changes.n == 0) {

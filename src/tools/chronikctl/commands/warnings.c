@@ -4,6 +4,7 @@
 #include "tools/shell/units.h"
 #include "tools/admin/requests.h"
 
+#include <chronik/meta/acl_futility.h>
 #include <chronik/meta/config.h>
 
 /* Returns the settings of a topic, or with a null name those of any node; NULL: unknown. */
@@ -61,11 +62,15 @@ void warn_of_internal_topics(struct ctl *ctl, const struct topics *topics, const
     }
 }
 
-void warn_of_missing_unit(struct ctl *ctl, struct text name, struct text value)
+void warn_of_setting(struct ctl *ctl, struct text name, struct text value)
 {
     bool is_time = !text_equal(setting_name(name, text_of("1d"), &ctl->admin.arena), name);
     bool is_size = !text_equal(setting_name(name, text_of("1G"), &ctl->admin.arena), name);
+    const char *mistake = setting_mistake(name, value);
     int64_t n;
+    if (mistake != NULL) {
+        ctl_note(ctl, "warning: %.*s=%.*s %s.", TEXT_ARG(name), TEXT_ARG(value), mistake);
+    }
     if ((!is_time && !is_size) || !text_to_i64(value, &n)) {
         return;
     }
@@ -75,6 +80,57 @@ void warn_of_missing_unit(struct ctl *ctl, struct text name, struct text value)
     } else {
         ctl_note(ctl, "%.*s needs a unit, as in %lld%s.", TEXT_ARG(name), example,
                  is_time ? "s" : "M");
+    }
+}
+
+static bool warn_is_pattern(struct text name)
+{
+    char *terminated = text_dup(name);
+    bool is_pattern = name.len > 0 && name_is_pattern(terminated, false);
+    free(terminated);
+    return is_pattern;
+}
+
+void warn_of_pattern(struct ctl *ctl, const char *place, const char *noun, struct text name)
+{
+    if (warn_is_pattern(name)) {
+        ctl_note(ctl, "%swarning: the %s '%.*s' is taken literally, not as a pattern.", place, noun,
+                 TEXT_ARG(name));
+    }
+}
+
+void warn_of_group_pattern(struct ctl *ctl, const char *place, struct text name)
+{
+    struct admin *admin = &ctl->admin;
+    const struct metadata_response *cluster =
+        warn_is_pattern(name) ? admin_try(admin, admin_begin_brokers(admin)) : NULL;
+    for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
+        const struct list_groups_response *listed =
+            admin_try(admin, admin_begin(admin, &wire_list_groups, 0, cluster->brokers[i].node_id,
+                                         &list_groups_request_default));
+        for (int32_t k = 0; listed != NULL && k < listed->n_groups; k++) {
+            if (text_equal(listed->groups[k].group_id, name)) {
+                return;
+            }
+        }
+    }
+    warn_of_pattern(ctl, place, "group", name);
+}
+
+void warn_of_acl(struct ctl *ctl, const char *place, const struct acl_rule *rule)
+{
+    struct text futility = acl_describe_futility(rule, &ctl->admin.arena);
+    if (futility.data != NULL) {
+        ctl_note(ctl, "%swarning: %.*s.", place, TEXT_ARG(futility));
+        return;
+    }
+    if (!text_is(rule->principal, "User:*") && !text_is(rule->principal, "Group:*")) {
+        warn_of_pattern(ctl, place, "principal", rule->principal);
+    }
+    /* A literal name ends in a star only if it is the wildcard, or by an explicit choice. */
+    if (rule->pattern != ACL_LITERAL ||
+        (rule->name.len > 0 && rule->name.data[rule->name.len - 1] != '*')) {
+        warn_of_pattern(ctl, place, acl_type_word(rule->type), rule->name);
     }
 }
 

@@ -70,7 +70,8 @@ static bool encoder_may_find_registry(struct admin *admin)
 bool encoder_has_subject(struct shell *shell, const char *topic)
 {
     struct schema_client client;
-    if (profile_setting(shell, "schema.registry.url").len == 0 &&
+    struct text why; /* plain records need no registry, so this is no failure */
+    if (profile_lookup(shell, shell->settings, "schema.registry.url", &why).len == 0 &&
         !encoder_may_find_registry(shell->admin)) {
         return false;
     }

@@ -2,6 +2,7 @@
 #include "target.h"
 
 #include "tools/shell/units.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 #include <chronik/meta/config.h>
 
@@ -113,6 +114,7 @@ static bool layout_apply_flags(struct ctl *ctl, struct topic_layout *layout)
         struct text value = text_of(flag->value), name = text_cut(&value, '=');
         value = value.data != NULL ? value : text_of("");
         name = setting_name(name, value, &ctl->shell.line);
+        warn_of_setting(ctl, name, value);
         value = flag->key == FLAG_UNSET ? TEXT_NULL : setting_value(name, value, &ctl->shell.line);
         if (flag->key == FLAG_SETTING && text_is(name, "retention.ms")) {
             text_to_i64(value, &layout->retention_ms);

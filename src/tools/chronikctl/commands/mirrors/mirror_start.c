@@ -4,6 +4,7 @@
 #include "tools/shell/mirror_login.h"
 #include "tools/shell/profile.h"
 #include "tools/shell/units.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 enum {
     START_WAIT_MS = 20000,
@@ -82,6 +83,7 @@ static bool changes_take_flags(struct mirror_changes *changes, struct ctl *ctl)
                 ctl_fail(ctl, CTL_USAGE, "%.*s comes from --from and --source-config",
                          TEXT_ARG(name));
             } else {
+                warn_of_setting(ctl, name, value);
                 changes_set(changes, setting,
                             key == FLAG_UNSET ? TEXT_NULL : setting_value(name, value, arena));
             }

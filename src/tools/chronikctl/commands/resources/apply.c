@@ -6,6 +6,7 @@
 #include "yaml_tree.h"
 #include "tools/admin/requests.h"
 #include "tools/chronikctl/commands/schemas/schema_file.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 #include <chronik/base/encoding.h>
 #include <chronik/meta/image.h>
@@ -25,6 +26,7 @@ static void sections_init(struct section *all, struct ctl *ctl, bool exports)
     const char *prefix =
         args_has(&ctl->args, FLAG_PREFIX) ? args_value(&ctl->args, FLAG_PREFIX) : "";
     bool prunes = args_has(&ctl->args, FLAG_PRUNE);
+    warn_of_pattern(ctl, "", "prefix", text_of(prefix));
     for (struct section *s = all; s < all + APPLY_N; s++) {
         *s = (struct section){ .kind = APPLY_KINDS[s - all],
                                .ctl = ctl,

@@ -3,8 +3,7 @@
 #include "resource.h"
 #include "tools/admin/requests.h"
 #include "tools/chronikctl/commands/security/access.h"
-
-#include <chronik/meta/acl_futility.h>
+#include "tools/chronikctl/commands/warnings.h"
 
 enum { DECLARED_ACLS_MIB = 512 }; /* of memory, since combinations multiply long names */
 
@@ -232,11 +231,7 @@ static void declared_acls_plan(struct section *s)
     }
     for (size_t i = 0; i < s->wanted.n; i++) {
         struct declared_acl *acl = s->wanted.items[i];
-        struct text futility = acl_describe_futility(&acl->rule, s->arena);
-        if (futility.data != NULL) {
-            ctl_note(s->ctl, "%s:%u: warning: %.*s.", acl->base.path, acl->base.line,
-                     TEXT_ARG(futility));
-        }
+        warn_of_acl(s->ctl, resource_place(s, &acl->base), &acl->rule);
         if (acl->base.peer == NULL) {
             resource_plan(s, &acl->base, "create", TEXT_NULL);
         }

@@ -2,6 +2,7 @@
  * pruning resets them. Members and offsets are never touched. */
 #include "declared_settings.h"
 #include "tools/admin/requests.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 #define DECLARED_QUEUE_SETTING "errors.deadletterqueue.topic.name"
 
@@ -86,6 +87,7 @@ static void declared_groups_plan(struct section *s)
 {
     for (size_t i = 0; i < s->wanted.n; i++) {
         struct declared_holder *group = s->wanted.items[i];
+        warn_of_group_pattern(s->ctl, resource_place(s, &group->base), group->base.name);
         declared_holder_plan(s, group);
         if (group->base.is_changed) {
             section_need_to_change(s, &group->base, ACL_GROUP, group->base.name, ACL_ALTER_CONFIGS);

@@ -2,6 +2,7 @@
  * A confined file may tighten its quotas, but may neither loosen nor prune them. */
 #include "resource.h"
 #include "tools/chronikctl/commands/security/quotas.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 struct declared_quota {
     struct resource base;
@@ -44,6 +45,10 @@ static void declared_quota_parse(struct section *s, const struct json_node *entr
         if (name.data != NULL && !text_is(name, "*")) {
             size_t skip = text_starts_with(name, "\\");
             *quota_name(&quota.entity, part) = text_part(name.data + skip, name.len - skip);
+            if (skip == 0 && part != QUOTA_IP) {
+                const struct resource at = { .path = s->path, .line = entry->line };
+                warn_of_pattern(s->ctl, resource_place(s, &at), quota_part_word(part), name);
+            }
         }
     }
     const char *fault = quota.entity.parts == 0 ? "a quota needs user, client-id or ip"

@@ -2,6 +2,7 @@
  * targets of its references, and a subject is deleted before them. */
 #include "declared_schemas.h"
 #include "tools/chronikctl/commands/schemas/inventory.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 #include <chronik/registry/subject.h>
 
@@ -49,6 +50,9 @@ static void declared_subject_parse(struct section *s, const struct json_node *en
     }
     if (name.data != NULL && name.len == document_context(name).len && list.n > 0) {
         entry_fail(s, entry, "versions need the name of a subject");
+    }
+    if (list.n == 0) {
+        warn_of_pattern(s->ctl, resource_place(s, &subject->base), "subject", name);
     }
     if (!declared_subject_is_valid(name)) {
         entry_fail(s, entry,

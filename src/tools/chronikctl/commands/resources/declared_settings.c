@@ -27,6 +27,38 @@ static struct text declared_setting_canonical(struct section *s, int8_t type, st
     return value;
 }
 
+/* Returns the one value that means the items of a list. A setting that this program does not know
+ * may be a list of a newer broker. */
+static struct text declared_setting_join(struct section *s, int8_t type,
+                                         const struct json_node *list)
+{
+    bool is_rule = type == IMAGE_POLICY;
+    bool is_pattern = is_rule && setting_is_topic_pattern(list->name) && list->n > 1;
+    const struct config_def *def =
+        is_rule ? policy_rule_subject(list->name)
+                : config_find(type == IMAGE_TOPIC ? CONFIG_TOPIC : CONFIG_GROUP,
+                              setting_name(list->name, TEXT_NULL, s->arena));
+    bool has_words = def != NULL && def->type == CONFIG_LIST;
+    bool takes_list =
+        is_rule ? is_pattern || text_starts_with(list->name, "allowed.") : def == NULL || has_words;
+    struct buf joined = { 0 };
+    if (list->n > 1 && !takes_list) {
+        entry_fail(s, list, "%.*s takes one value, not a list", TEXT_ARG(list->name));
+    }
+    for (size_t i = 0; i < list->n; i++) {
+        struct text item = entry_scalar(s, &list->items[i]);
+        buf_printf(&joined, "%s", i == 0 ? "" : is_pattern ? "|" : ",");
+        size_t at = joined.len;
+        buf_printf(&joined, is_pattern ? "(%.*s)" : "%.*s", TEXT_ARG(item));
+        for (; is_rule && has_words && at < joined.len; at++) { /* an allowed value is a list too */
+            joined.data[at] = joined.data[at] == ',' ? '+' : joined.data[at];
+        }
+    }
+    struct text value = text_part(arena_dup(s->arena, joined.data, joined.len), joined.len);
+    buf_release(&joined);
+    return value;
+}
+
 void declared_settings_parse(struct section *s, int8_t type, const struct json_node *mapping,
                              struct declared_settings *to)
 {
@@ -35,18 +67,14 @@ void declared_settings_parse(struct section *s, int8_t type, const struct json_n
     }
     to->items = ctl_items(s->ctl, mapping->n, declared_setting);
     for (size_t i = 0; i < mapping->n; i++) {
-        struct json_node node = mapping->items[i], words = entry_list(&mapping->items[i]);
-        struct buf joined = { 0 };
+        struct json_node node = mapping->items[i];
         if (text_starts_with(node.name, "x-")) {
             continue;
         }
-        for (size_t k = 0; k < words.n; k++) {
-            struct text word = entry_scalar(s, &words.items[k]);
-            buf_printf(&joined, "%s%.*s", k > 0 ? "," : "", TEXT_ARG(word));
+        if (node.type == NODE_ARRAY) {
+            node.text = declared_setting_join(s, type, &node);
+            node.type = NODE_STRING;
         }
-        node.type = NODE_STRING;
-        node.text = text_part(arena_dup(s->arena, joined.data, joined.len), joined.len);
-        buf_release(&joined);
         if (entry_scalar(s, &node).data == NULL) {
             continue;
         }
@@ -54,6 +82,11 @@ void declared_settings_parse(struct section *s, int8_t type, const struct json_n
             type == IMAGE_POLICY ? node.name : setting_name(node.name, node.text, s->arena);
         if (declared_setting_of(to, name).data != NULL) {
             entry_fail(s, &node, "%.*s is set twice", TEXT_ARG(name));
+        }
+        const char *mistake = setting_mistake(name, node.text);
+        if (mistake != NULL) {
+            ctl_note(s->ctl, "%s:%u: warning: %.*s=%.*s %s.", s->path, node.line, TEXT_ARG(name),
+                     TEXT_ARG(node.text), mistake);
         }
         struct text value =
             declared_setting_canonical(s, type, name, setting_value(name, node.text, s->arena));

@@ -2,6 +2,8 @@
  * password is compared by logging in with it. */
 #include "resource.h"
 #include "tools/admin/requests.h"
+#include "tools/shell/profile.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 #include <chronik/base/encoding.h>
 #include <chronik/io/crypto.h>
@@ -44,6 +46,10 @@ static void declared_user_parse_password(struct section *s, const struct json_no
     } else if (variable.data != NULL) {
         const char *name = arena_printf(s->arena, "%.*s", TEXT_ARG(variable)).data;
         user->password = text_of(s->ctl->shell.platform->variable(name));
+        profile_warn_of_line_break(
+            &s->ctl->shell,
+            arena_printf(s->arena, "password-env at %s:%u", s->path, entry->line).data,
+            user->password);
         /* The message omits the name, because a template may have put the password there. */
         if (user->password.len == 0) {
             user->problem = text_of("the variable that password-env names is empty or not set");
@@ -230,6 +236,7 @@ static void declared_users_plan(struct section *s)
         if (user->base.peer != NULL) {
             declared_user_plan_update(s, user);
         } else {
+            warn_of_pattern(s->ctl, resource_place(s, &user->base), "user", user->base.name);
             user->to_set = user->mechanisms;
             resource_plan(s, &user->base, "create", TEXT_NULL);
         }

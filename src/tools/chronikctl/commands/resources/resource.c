@@ -80,6 +80,11 @@ bool section_confines(const struct section *s, struct text name)
     return !section_is_confined(s);
 }
 
+const char *resource_place(struct section *s, const struct resource *r)
+{
+    return arena_printf(s->arena, "%s:%u: ", r->path, r->line).data;
+}
+
 void resource_plan(struct section *s, struct resource *r, const char *action, struct text detail)
 {
     const struct plan_row row = { action, *r, detail };

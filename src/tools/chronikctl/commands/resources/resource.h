@@ -140,6 +140,9 @@ void section_in_batches(struct section *s, const struct resource_list *list,
 /* Returns the names of these resources. */
 struct text *section_names(struct section *s, void **items, size_t n);
 
+/* Returns "FILE:LINE: " of a declared resource, with which a warning begins. */
+const char *resource_place(struct section *s, const struct resource *r);
+
 /* Adds a row to the plan. */
 void resource_plan(struct section *s, struct resource *r, const char *action, struct text detail);
 

@@ -1,6 +1,7 @@
 /* chronikctl schema: the commands that read or change the subjects of one registry. */
 #include "inventory.h"
 #include "schema_file.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 #include <ctype.h>
 #include <strings.h>
@@ -319,6 +320,7 @@ static void subjects_set(struct ctl *ctl, struct schema_client *client, const ch
 {
     const char *value = args_value(&ctl->args, FLAG_SET);
     const char *path = schema_scope(client, resource, subjects_argument(ctl, 0));
+    warn_of_pattern(ctl, "", "subject", subjects_argument(ctl, 0));
     if (value != NULL) {
         struct buf body = { 0 };
         struct json_writer w = { .out = &body };

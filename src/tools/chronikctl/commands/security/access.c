@@ -6,7 +6,6 @@
 
 #include "tools/chronikctl/commands/warnings.h"
 
-#include <chronik/meta/acl_futility.h>
 #include <ctype.h>
 
 enum { ACCESS_RULES_BYTES = 32 << 20, ACCESS_RULE_BYTES = 128 /* without its names */ };
@@ -237,10 +236,7 @@ static void access_add(struct ctl *ctl, enum acl_permission permission)
             warn_of_unknown_user(ctl, rules[i].principal);
         }
         rules[i].permission = permission;
-        struct text futility = acl_describe_futility(&rules[i], &ctl->admin.arena);
-        if (futility.data != NULL) {
-            ctl_note(ctl, "warning: %.*s.", TEXT_ARG(futility));
-        }
+        warn_of_acl(ctl, "", &rules[i]);
     }
     if (args_has(&ctl->args, FLAG_PLAN)) {
         for (size_t i = 0; i < n; i++) {

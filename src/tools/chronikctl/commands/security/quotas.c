@@ -6,6 +6,7 @@
 
 #include "tools/chronikctl/ctl.h"
 #include "tools/shell/units.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 #include <chronik/meta/quota.h>
 
@@ -73,6 +74,9 @@ static bool quota_read_entity(struct ctl *ctl, struct quota_entity *ret_entity)
             ret_entity->parts |= (uint8_t)(1 << i);
             *quota_name(ret_entity, (enum quota_part)i) =
                 strcmp(name, "*") == 0 ? TEXT_NULL : text_of(name);
+            if (i != QUOTA_IP) {
+                warn_of_pattern(ctl, "", quota_part_word(i), *quota_name(ret_entity, i));
+            }
         }
     }
     const char *fault = ret_entity->parts == 0 ? "the quota needs --user, --client or --ip"

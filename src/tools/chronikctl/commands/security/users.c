@@ -111,6 +111,9 @@ void run_user_create(struct ctl *ctl)
     for (size_t i = 0; response != NULL && i < args->n_names; i++) {
         struct text name = text_of(args->names[i]);
         bool exists = user_exists(response, name);
+        if (!exists) {
+            warn_of_pattern(ctl, "", "user", name);
+        }
         if (!exists && ctl->args.command->run == run_user_alter) {
             ctl_refused(ctl, "user", name, KAFKA_RESOURCE_NOT_FOUND,
                         text_of("there is no such user"));

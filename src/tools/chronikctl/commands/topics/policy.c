@@ -2,6 +2,7 @@
 #include "policy.h"
 
 #include "tools/shell/units.h"
+#include "tools/chronikctl/commands/warnings.h"
 
 static bool policy_read_all(struct ctl *ctl, struct policies *ret_policies)
 {
@@ -110,6 +111,7 @@ void run_policy_alter(struct ctl *ctl)
     for (size_t i = 0; i < args->n_flags; i++) {
         struct text value = text_of(args->flags[i].value), name = text_cut(&value, '=');
         if (args->flags[i].key == FLAG_SETTING) {
+            warn_of_setting(ctl, name, value);
             changes[n].name = name;
             changes[n++].value = setting_value(name, value, &ctl->admin.arena);
         } else if (args->flags[i].key == FLAG_UNSET) {

@@ -38,7 +38,7 @@ static void topic_fill_settings(struct ctl *ctl, struct create_topics_request_to
             struct text value = text_of(args->flags[i].value), name = text_cut(&value, '=');
             value = value.data != NULL ? value : text_of("");
             name = setting_name(name, value, &ctl->admin.arena);
-            warn_of_missing_unit(ctl, name, value);
+            warn_of_setting(ctl, name, value);
             topic->configs[topic->n_configs++] = (struct create_topics_request_config){
                 .name = name,
                 .value = setting_value(name, value, &ctl->admin.arena),
