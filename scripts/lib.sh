@@ -22,7 +22,7 @@ TEST_PACKAGES=(
     kcat python3-kafka python3-lz4 python3-snappy python3-zstandard strace dpkg-dev file e2fsprogs
     mount libfaketime clang lld python3-yaml valgrind busybox git openssl iproute2 procps spin
     krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit iptables nftables
-    patchelf xz-utils ca-certificates ntfs-3g
+    patchelf xz-utils ca-certificates ntfs-3g tinyproxy-bin
     libmicrohttpd-dev # for the earlier releases that upgrade tests build
 )
 

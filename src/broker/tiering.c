@@ -32,6 +32,7 @@ int broker_new_bucket(struct loop *loop, const struct options *from, struct diag
             tiering_setting(&config, SETTING_CHRONIK_REMOTE_CREDENTIALS_ENDPOINT, &arena),
         .addressing = tiering_setting(&config, SETTING_CHRONIK_REMOTE_ADDRESSING, &arena),
         .headers = tiering_setting(&config, SETTING_CHRONIK_REMOTE_HEADERS, &arena),
+        .proxy = tiering_setting(&config, SETTING_CHRONIK_HTTP_PROXY, &arena),
         .variable = process_variable,
     };
     struct buf why = { 0 };

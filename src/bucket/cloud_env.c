@@ -66,10 +66,10 @@ void cloud_env_release(struct cloud_env *env)
 #define ENV_BIT(n) (1U << (n))
 
 static const struct {
-    const struct cloud_api *api; /* NULL: any */
-    const char *names;           /* separated by spaces; the first one that is set is reported */
-    unsigned failures;           /* bits of enum cloud_failure: those that it may explain */
-    unsigned used_by;            /* bits of enum credentials_source */
+    const struct cloud_api *api;
+    const char *names; /* separated by spaces; the first one that is set is reported */
+    unsigned failures; /* bits of enum cloud_failure: those that it may explain */
+    unsigned used_by;  /* bits of enum credentials_source */
     const char *remedy;
 } ENV_IGNORED[] = {
     { &S3_API, "AWS_ACCESS_KEY_ID AWS_SESSION_TOKEN", ENV_BIT(CLOUD_FAILURE_ACCESS),
@@ -97,8 +97,6 @@ static const struct {
     { &S3_API, "AWS_S3_FORCE_PATH_STYLE AWS_S3_ADDRESSING_STYLE",
       ENV_BIT(CLOUD_FAILURE_ACCESS) | ENV_BIT(CLOUD_FAILURE_NETWORK), 0,
       "set chronik.remote.addressing (--addressing)" },
-    { NULL, "HTTPS_PROXY https_proxy HTTP_PROXY http_proxy ALL_PROXY all_proxy",
-      ENV_BIT(CLOUD_FAILURE_NETWORK), 0, "allow direct connections to the store" },
     { &S3_API, "SSL_CERT_FILE SSL_CERT_DIR CURL_CA_BUNDLE REQUESTS_CA_BUNDLE",
       ENV_BIT(CLOUD_FAILURE_CERTIFICATE), 0, "set AWS_CA_BUNDLE" },
     { &AZURE_API, "SSL_CERT_FILE SSL_CERT_DIR CURL_CA_BUNDLE REQUESTS_CA_BUNDLE",
@@ -118,7 +116,7 @@ static const struct {
 void cloud_env_note_ignored(struct cloud_env *env, struct bucket *bucket)
 {
     for (size_t i = 0; i < countof(ENV_IGNORED); i++) {
-        if (ENV_IGNORED[i].api != NULL && ENV_IGNORED[i].api != bucket->api) {
+        if (ENV_IGNORED[i].api != bucket->api) {
             continue;
         }
         const char *set = NULL;

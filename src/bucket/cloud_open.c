@@ -65,10 +65,18 @@ int cloud_open(struct bucket *bucket, const struct bucket_options *options, stru
         ok = entry.len == 0 ||
              cloud_set_header(bucket, arena_printf(&env.arena, "%.*s", TEXT_ARG(entry)).data, why);
     }
+    const struct forward_proxy_source source = { text_of(options->proxy),
+                                                 FORWARD_PROXY_SETTING " (--http-proxy)",
+                                                 options->variable };
+    const char *fault;
+    const struct forward_proxy *proxy = forward_proxy_read(&source, &bucket->strings, &fault);
     int error = -EINVAL;
-    if (ok) {
+    if (ok && proxy == NULL) {
+        buf_printf(why, "%s: %s", source.name, fault);
+    } else if (ok) {
         const struct http_client_options http = {
             .truststore = env.truststore,
+            .proxy = proxy,
             .timeout_ms = options->timeout_ms > 0 ? options->timeout_ms : CLOUD_TIMEOUT_MS,
         };
         error = http_client_new(bucket->loop, &http, why, &bucket->http);

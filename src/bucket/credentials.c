@@ -192,12 +192,15 @@ static void credentials_responded(struct http_call *call, struct http_response *
 static void credentials_send(struct credentials_fetch *fetch, const char *method, const char *path,
                              const char *headers, struct bytes body)
 {
+    enum credentials_source source = fetch->credentials->source;
     fetch->call = (struct http_call){
         .method = method,
         .url = arena_printf(&fetch->arena, "%s%s", fetch->credentials->endpoint, path).data,
         .headers = headers,
         .body = body,
         .max_bytes = CREDENTIALS_RESPONSE_MAX,
+        /* The other services belong to this machine, whatever their addresses are. */
+        .is_direct = source != CREDENTIALS_WEB_IDENTITY && source != CREDENTIALS_WORKLOAD_IDENTITY,
         .done = credentials_responded,
     };
     http_client_send(fetch->credentials->http, &fetch->call);

@@ -32,6 +32,7 @@ chronik_layer(io
     md5.c
     net/address.c
     net/dial.c
+    net/forward_proxy.c
     net/net_thread.c
     net/placement.c
     net/pump.c

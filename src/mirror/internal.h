@@ -13,6 +13,7 @@ struct mirrors {
     struct meta *meta;
     struct replicas *replicas;
     struct coord *coord;
+    const struct forward_proxy *proxy;
     char *secret, *previous_secret; /* of the cluster; "" and NULL: none */
     struct list running;            /* of struct mirror */
     struct copiers *copiers;

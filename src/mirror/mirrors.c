@@ -191,7 +191,7 @@ void mirrors_partition_changed(struct mirrors *all, const struct image_topic *to
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
 struct mirrors *mirrors_new(struct replicas *replicas, struct coord *coord, const char *secret,
-                            const char *previous_secret)
+                            const char *previous_secret, const struct forward_proxy *proxy)
 {
     struct mirrors *all = mem_zalloc(sizeof *all);
     all->loop = replicas->loop;
@@ -199,6 +199,7 @@ struct mirrors *mirrors_new(struct replicas *replicas, struct coord *coord, cons
     all->meta = replicas->meta;
     all->replicas = replicas;
     all->coord = coord;
+    all->proxy = proxy;
     all->secret = mem_strdup(secret != NULL ? secret : "");
     all->previous_secret = previous_secret != NULL ? mem_strdup(previous_secret) : NULL;
     list_init(&all->running);

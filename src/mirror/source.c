@@ -100,6 +100,7 @@ static struct oauth *source_oauth(struct mirror *m)
             .scope = text_of(m->settings[MIRROR_OAUTH_SCOPE]),
             .extensions = text_of(m->settings[MIRROR_OAUTH_EXTENSIONS]),
             .trusted = text_of(m->settings[MIRROR_OAUTH_TRUSTED]),
+            .proxy = m->all->proxy,
         });
     }
     return m->oauth;

@@ -142,8 +142,11 @@ static void issuer_read(struct issuer *issuer)
         return;
     }
     if (issuer_is_remote(issuer->config)) {
-        issuer->get = https_get(issuer->loop, issuer->config->place, issuer->config->tls, KEYS_MAX,
-                                issuer_fetched, issuer);
+        const struct https_options options = { .url = issuer->config->place,
+                                               .tls = issuer->config->tls,
+                                               .proxy = issuer->config->proxy,
+                                               .max_bytes = KEYS_MAX };
+        issuer->get = https_send(issuer->loop, &options, issuer_fetched, issuer);
     } else {
         issuer->job_running = true;
         job_start(issuer->loop, &issuer->job, issuer_run_job, issuer_job_done);

@@ -98,7 +98,9 @@ void oauth_put_encoded(struct buf *out, struct text text)
 bool oauth_error_is_final(struct text code)
 {
     return text_starts_with(code, "invalid_") || text_is(code, "access_denied") ||
-           text_is(code, "unauthorized_client") || text_is(code, "unsupported_grant_type");
+           text_is(code, "unauthorized_client") || text_is(code, "unsupported_grant_type") ||
+           text_is(code, "interaction_required") || text_is(code, "consent_required") ||
+           text_is(code, "login_required");
 }
 
 static void oauth_fail(struct oauth_request *request, int error, const char *why, struct text code)
@@ -184,8 +186,12 @@ static void oauth_post(struct oauth_request *request)
     const struct https_form form = { .authorization = text_part((char *)basic.data, basic.len),
                                      .body = text_part((char *)body.data, body.len),
                                      .allows = oauth_allows };
-    request->post = https_post(request->loop, options->url, oauth->tls, &form, OAUTH_DOCUMENT_MAX,
-                               oauth_responded, request);
+    const struct https_options post = { .url = options->url,
+                                        .tls = oauth->tls,
+                                        .proxy = options->proxy,
+                                        .form = &form,
+                                        .max_bytes = OAUTH_DOCUMENT_MAX };
+    request->post = https_send(request->loop, &post, oauth_responded, request);
     crypto_wipe_buf(&pair);
     crypto_wipe_buf(&basic);
     buf_release(&body);

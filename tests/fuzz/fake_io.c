@@ -287,6 +287,12 @@ struct tls *tls_node(void)
     return mem_zalloc(sizeof(struct tls));
 }
 
+struct tls *tls_ref(struct tls *tls)
+{
+    (void)tls;
+    return tls_node();
+}
+
 void tls_unref(struct tls *tls)
 {
     free(tls);
@@ -296,6 +302,12 @@ void stream_secure(struct stream *stream, struct tls *tls)
 {
     (void)tls;
     stream->secure = true;
+}
+
+void stream_secure_tunnel(struct stream *stream, struct tls *tls, const char *host)
+{
+    (void)stream, (void)tls;
+    check(host == NULL); /* no target has a forward proxy */
 }
 
 void stream_secure_if_asked(struct stream *stream, struct tls *tls)

@@ -10,6 +10,7 @@
 #define CHRONIK_BROKER_OPTIONS_H
 
 #include <chronik/base/diag.h>
+#include <chronik/io/forward_proxy.h>
 #include <chronik/io/loop.h>
 #include <chronik/io/net.h>
 #include <chronik/meta/config.h>
@@ -147,6 +148,8 @@ struct options {
     char *secret_in_log_dir;    /* the file with the secret, if the loss of a disk takes it along */
     char *previous_secret;      /* the old secret, which some nodes may still have; NULL: none */
     char *jaas_file;            /* the path in KAFKA_OPTS, or NULL */
+    const struct forward_proxy *http_proxy;
+    struct arena http_proxy_arena;
     struct options_user first_user;
     /* The user that chronik.secure has put into super.users, or NULL. */
     const char *default_super_user;

@@ -35,6 +35,7 @@ struct bucket_options {
 
     const char *addressing; /* "path", "virtual" (the bucket in the host's name), or "auto" */
     const char *headers;    /* "NAME=VALUE,…": those that the bucket's policy demands */
+    const char *proxy;      /* the value of chronik.http.proxy */
 
     const char *(*variable)(const char *name); /* reads the environment; NULL: it is empty */
     unsigned timeout_ms;                       /* of a stalled transfer; 0: ten seconds */

@@ -2,11 +2,12 @@
  *
  * The library is loaded by the first http_client_new(), so a process without a client does not pay
  * for it. Transfers and their TLS run on one thread of the client's own. Redirects are not
- * followed, and no proxy is used. */
+ * followed. */
 #ifndef CHRONIK_IO_HTTP_CLIENT_H
 #define CHRONIK_IO_HTTP_CLIENT_H
 
 #include <chronik/base/text.h>
+#include <chronik/io/forward_proxy.h>
 #include <chronik/io/loop.h>
 
 struct http_client;
@@ -22,6 +23,9 @@ struct http_client_options {
 
     /* As for stream_set_origin(), or NULL; kept by reference. Connecting delays other calls. */
     const struct net_address *origin;
+
+    /* May be NULL; kept by reference. A client with an `origin` connects directly. */
+    const struct forward_proxy *proxy;
 };
 
 struct http_response {
@@ -29,7 +33,7 @@ struct http_response {
      * server's certificate), -EMSGSIZE (over the limit), -ETIMEDOUT, or -ECONNRESET for all other
      * failures; `problem` then describes the failure. */
     int error;
-    char problem[256];
+    char problem[512];
     int status;
     struct buf headers; /* lines "Name: value" */
     struct buf body;
@@ -43,6 +47,7 @@ struct http_call {
     const char *headers; /* lines "name:value\n" */
     struct bytes body;   /* of PUT and POST */
     size_t max_bytes;    /* of the response's body */
+    bool is_direct;      /* never use the proxy */
 
     /* Runs in the events step. The response is freed afterwards; the callback may take its buffers,
      * and may reuse or free the call. */

@@ -86,6 +86,10 @@ struct tls_date {
  *   -ETIMEDOUT        the handshake took longer than ten seconds */
 void stream_secure(struct stream *stream, struct tls *tls);
 
+/* Like stream_secure() for an open stream that a proxy has connected to `host`. `opened` is called
+ * again after the handshake. The stream's handler must have no `frame_left`. */
+void stream_secure_tunnel(struct stream *stream, struct tls *tls, const char *host);
+
 /* Like stream_secure() for an accepted stream, but only if the peer starts with TLS. Otherwise the
  * stream stays plain, and `opened` is not called. */
 void stream_secure_if_asked(struct stream *stream, struct tls *tls);

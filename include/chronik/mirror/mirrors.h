@@ -13,12 +13,14 @@ struct alter_mirrors_request;
 struct coord;
 struct describe_mirrors_request;
 struct describe_mirrors_response;
+struct forward_proxy;
 struct mirrors;
 struct replicas;
 
-/* Replicas and coordinators must have started. The cluster's secrets are copied; NULL: none. */
+/* Replicas and coordinators must have started. The cluster's secrets are copied; NULL: none.
+ * The proxy, which is for token requests, is kept by reference. */
 struct mirrors *mirrors_new(struct replicas *replicas, struct coord *coord, const char *secret,
-                            const char *previous_secret);
+                            const char *previous_secret, const struct forward_proxy *proxy);
 
 /* Call before replicas, coordinators and metadata close. */
 void mirrors_free(struct mirrors *all);

@@ -13,6 +13,7 @@
 struct tls;
 
 struct issuer_config {
+    const struct forward_proxy *proxy;
     struct jwt_rules rules;
     char *place;                     /* of the keys: "https://…", or the path of a file */
     struct tls *tls;                 /* verifies that address; NULL: the keys are in a file */

@@ -5,12 +5,13 @@
 
 #include <chronik/http/get.h>
 
-/* The texts must outlive the login. */
+/* The texts and the proxy must outlive the login. */
 struct oauth_options {
     const char *url; /* https://, http:// or file:. Reading a file blocks */
     struct text client_id, client_secret, scope;
     struct text extensions; /* "NAME=VALUE,…" (KIP-342) */
     struct text trusted;    /* the endpoint's authorities in PEM; empty: the system's */
+    const struct forward_proxy *proxy;
 };
 
 /* A login, which the connections of one loop share. */

@@ -180,8 +180,9 @@ static void startup_unfence(struct broker *broker)
         .stamped = stamps_index(broker),
     };
     coord_start(&broker->coord, broker->meta);
-    broker->api.mirrors = mirrors_new(&broker->replicas, &broker->coord, broker->ca.secret,
-                                      broker->options->previous_secret);
+    broker->api.mirrors =
+        mirrors_new(&broker->replicas, &broker->coord, broker->ca.secret,
+                    broker->options->previous_secret, broker->options->http_proxy);
     log_ends_report_all(broker, &request);
     meta_broker_state(broker->meta, &request, loop_now_ns(broker->loop) + UNFENCE_WAIT_S * NS_PER_S,
                       unfenced, broker);

@@ -444,6 +444,7 @@ void options_release(struct options *o)
     free(o->secret_in_log_dir);
     free(o->replaced_secret_file);
     free(o->jaas_file);
+    arena_release(&o->http_proxy_arena);
     while (o->first_user.next != NULL) {
         struct options_user *user = o->first_user.next;
         o->first_user.next = user->next;

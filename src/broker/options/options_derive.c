@@ -5,6 +5,7 @@
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
 #include <chronik/io/process.h>
+#include <chronik/io/process.h>
 #include <chronik/meta/leader_racks.h>
 #include <chronik/meta/topic_policy.h>
 
@@ -263,6 +264,17 @@ static void derive_proxies(struct options *o)
     }
 }
 
+static void derive_http_proxy(struct options *o)
+{
+    const struct forward_proxy_source source = { options_get(o, SETTING_CHRONIK_HTTP_PROXY),
+                                                 FORWARD_PROXY_SETTING, process_variable };
+    const char *why;
+    o->http_proxy = forward_proxy_read(&source, &o->http_proxy_arena, &why);
+    if (o->http_proxy == NULL) {
+        options_refuse(o, source.name, "%s", why);
+    }
+}
+
 void options_derive(struct options *o, const struct options_source *source)
 {
     o->hostname = mem_strdup(source->hostname);
@@ -288,6 +300,7 @@ void options_derive(struct options *o, const struct options_source *source)
     options_check_cluster(o, source);
     options_check_kraft_log(o);
     options_derive_tls(o);
+    derive_http_proxy(o);
     options_derive_logins(o);
     options_derive_bitnami(o, source->env);
     options_check_rules(o);

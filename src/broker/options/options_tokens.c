@@ -76,6 +76,7 @@ static void token_find_keys(struct options *o, struct options_listener *l, const
     if (text_starts_with(url, "https:") && https_url_is_valid(url.data)) {
         l->issuer.place = text_dup(url);
         l->issuer.tls = token_tls(o, jaas_name, jaas);
+        l->issuer.proxy = o->http_proxy;
     } else if (text_starts_with(url, "file:") && text_starts_with(token_path(url), "/")) {
         l->issuer.place = text_dup(token_path(url));
         struct jwk_set *keys = issuer_read_file(l->issuer.place, &why);

@@ -64,6 +64,7 @@ struct http_client {
     char *truststore;
     struct text trusted, chain, key;
     const struct net_address *origin;
+    const struct forward_proxy *proxy;
     long timeout_ms;
     int nice;
     uv_thread_t thread;
@@ -80,7 +81,8 @@ struct http_transfer {
     struct http_client *client;
     struct http_call *call;
     CURL *easy;
-    struct curl_slist *headers;
+    struct curl_slist *headers, *proxy_headers;
+    const struct forward_route *route;
     bool is_too_long;
     struct http_response response;
 };
@@ -150,6 +152,28 @@ static curl_socket_t http_transfer_connect(void *arg, curlsocktype purpose,
     return fd;
 }
 
+/* The options replace libcurl's own reading of the environment. */
+static void http_transfer_set_route(struct http_transfer *transfer)
+{
+    const struct libcurl *curl = &transfer->client->curl;
+    const struct http_call *call = transfer->call;
+    const struct forward_route *route =
+        forward_proxy_route(call->is_direct ? NULL : transfer->client->proxy, call->url);
+    transfer->route = route;
+    curl->easy_setopt(transfer->easy, CURLOPT_PROXY, route->host != NULL ? route->url : "");
+    curl->easy_setopt(transfer->easy, CURLOPT_NOPROXY, "");
+    if (route->host == NULL) {
+        return;
+    }
+    transfer->proxy_headers = curl->slist_append(NULL, "Pragma: no-cache");
+    if (route->authorization != NULL) {
+        check(curl->slist_append(transfer->proxy_headers, route->authorization) != NULL);
+    }
+    curl->easy_setopt(transfer->easy, CURLOPT_PROXYHEADER, transfer->proxy_headers);
+    curl->easy_setopt(transfer->easy, CURLOPT_HEADEROPT, (long)CURLHEADER_SEPARATE);
+    curl->easy_setopt(transfer->easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+}
+
 static void http_transfer_begin(struct http_transfer *transfer)
 {
     struct http_client *client = transfer->client;
@@ -185,8 +209,7 @@ static void http_transfer_begin(struct http_transfer *transfer)
 
     /* Stores limit the rate of each connection, so transfers must not share one by HTTP/2. */
     curl->easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl->easy_setopt(easy, CURLOPT_PROXY, "");
-    curl->easy_setopt(easy, CURLOPT_NOPROXY, "*");
+    http_transfer_set_route(transfer);
     curl->easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl->easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* a stop does not wait for name servers */
     curl->easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, client->timeout_ms);
@@ -213,27 +236,34 @@ static void http_transfer_end(struct http_transfer *transfer, CURLcode code)
     struct http_client *client = transfer->client;
     const struct libcurl *curl = &client->curl;
     struct http_response *response = &transfer->response;
-    long status = 0;
+    const struct forward_route *route = transfer->route;
+    long status = 0, tunnel_status = 0;
+    curl->easy_getinfo(transfer->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
     curl->easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &status);
     curl->multi_remove_handle(client->multi, transfer->easy);
     curl->easy_cleanup(transfer->easy);
     curl->slist_free_all(transfer->headers);
+    curl->slist_free_all(transfer->proxy_headers);
     list_remove(&transfer->link);
 
     response->status = (int)status;
-    if (transfer->is_too_long) {
+    if (tunnel_status >= 300 || (route->host != NULL && status == FORWARD_PROXY_NEEDS_LOGIN)) {
+        response->error = -ECONNRESET;
+        forward_proxy_explain(route, (unsigned)max_i64(status, tunnel_status), response->problem,
+                              sizeof response->problem);
+    } else if (transfer->is_too_long) {
         response->error = -EMSGSIZE;
         snprintf(response->problem, sizeof response->problem, "the response is too long");
     } else if (code == CURLE_OPERATION_TIMEDOUT) {
         response->error = -ETIMEDOUT;
-        snprintf(response->problem, sizeof response->problem, "no response within %ld ms",
-                 client->timeout_ms);
+        snprintf(response->problem, sizeof response->problem, "no response within %ld ms%s",
+                 client->timeout_ms, route->note);
     } else if (code != CURLE_OK) {
         bool is_trust = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
         response->error = is_trust ? -EKEYREJECTED : -ECONNRESET;
-        if (response->problem[0] == '\0') {
-            snprintf(response->problem, sizeof response->problem, "%s", curl->easy_strerror(code));
-        }
+        size_t len = strlen(response->problem);
+        snprintf(response->problem + len, sizeof response->problem - len, "%s%s",
+                 len == 0 ? curl->easy_strerror(code) : "", route->note);
     }
     uv_mutex_lock(&client->lock);
     list_push_back(&client->finished, &transfer->link);
@@ -349,6 +379,7 @@ int http_client_new(struct loop *loop, const struct http_client_options *options
     client->chain = options->chain;
     client->key = options->key;
     client->origin = options->origin;
+    client->proxy = options->origin == NULL ? options->proxy : NULL;
     client->timeout_ms = options->timeout_ms;
     client->nice = options->keeps_priority ? 0 : HTTP_NICE;
     list_init(&client->running);

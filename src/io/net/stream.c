@@ -52,7 +52,9 @@ static const struct state STREAM_STATES[] = {
     [STREAM_HANDSHAKING] = { .name = "handshaking",
                              .next =
                                  STATE(STREAM_OPEN) | STATE(STREAM_ENDING) | STATE(STREAM_CLOSED) },
-    [STREAM_OPEN] = { .name = "open", .next = STATE(STREAM_ENDING) | STATE(STREAM_CLOSED) },
+    [STREAM_OPEN] = { .name = "open", /* a tunnel starts its handshake from here */
+                      .next =
+                          STATE(STREAM_HANDSHAKING) | STATE(STREAM_ENDING) | STATE(STREAM_CLOSED) },
     [STREAM_ENDING] = { .name = "ending", /* sends what is queued, reads no more */
                         .next = STATE(STREAM_CLOSED) },
     [STREAM_CLOSED] = { .name = "closed" },

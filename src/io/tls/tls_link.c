@@ -336,30 +336,45 @@ void tls_link_prepare(struct tls_link *link)
     }
 }
 
-void stream_secure(struct stream *stream, struct tls *tls)
+/* `host` is the server that this side has dialled, or NULL. */
+static void link_attach(struct stream *stream, struct tls *tls, const char *host)
 {
     check(stream->tls == NULL);
-    if (stream->state == STREAM_CLOSED) { /* the connect failed at once */
-        return;
-    }
     struct tls_link *link = mem_zalloc(sizeof *link);
     link->stream = stream;
     link->tls = tls_ref(tls);
     link->out = &link->unsent;
     loop_task_init(&link->resume, link_resume_delivery);
-    link->dials = stream->dial != NULL;
+    link->dials = host != NULL;
     if (link->dials) {
         tls_link_prepare(link);
     }
-    if (link->dials && !tls->anonymous) {
-        /* A host name is also sent to the server (SNI), which may have several certificates. */
-        const char *host = dial_host(stream->dial);
-        if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(link->ssl), host) != 1) {
-            check(SSL_set1_host(link->ssl, host) == 1 &&
-                  SSL_set_tlsext_host_name(link->ssl, host) == 1);
-        }
+    if (link->dials && !tls->anonymous &&
+        X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(link->ssl), host) != 1) {
+        check(SSL_set1_host(link->ssl, host) == 1);
+        /* The server may have several certificates (SNI). A name that is empty or too long for SNI
+         * is no DNS name either, so the connection fails by itself. */
+        (void)SSL_set_tlsext_host_name(link->ssl, host);
     }
     stream->tls = link;
+}
+
+void stream_secure(struct stream *stream, struct tls *tls)
+{
+    if (stream->state != STREAM_CLOSED) { /* else the connect has failed at once */
+        link_attach(stream, tls, stream->dial != NULL ? dial_host(stream->dial) : NULL);
+    }
+}
+
+void stream_secure_tunnel(struct stream *stream, struct tls *tls, const char *host)
+{
+    check(stream->state == STREAM_OPEN && stream->placement == PLACEMENT_LOOP);
+    if (stream->out.len > 0) { /* the proxy has answered a request that it cannot have read */
+        stream_end(stream, -EPROTO);
+        return;
+    }
+    link_attach(stream, tls, host);
+    stream_connected(stream);
 }
 
 void stream_secure_if_asked(struct stream *stream, struct tls *tls)

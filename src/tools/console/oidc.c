@@ -76,6 +76,17 @@ void oidc_call_release(struct oidc_call *call)
     buf_release(&call->text);
 }
 
+static void oidc_send(const struct oidc *oidc, const char *url, const struct https_form *form,
+                      https_done *done, void *arg)
+{
+    const struct https_options options = { .url = url,
+                                           .tls = oidc->settings.tls,
+                                           .proxy = oidc->settings.proxy,
+                                           .form = form,
+                                           .max_bytes = OIDC_DOCUMENT_MAX };
+    https_send(oidc->loop, &options, done, arg);
+}
+
 void oidc_init(struct oidc *oidc, struct loop *loop, const struct oidc_settings *settings)
 {
     *oidc = (struct oidc){ .loop = loop, .settings = *settings };
@@ -231,7 +242,7 @@ void oidc_begin(struct oidc_call *call)
     struct text base = text_of(oidc->settings.issuer);
     base.len -= base.data[base.len - 1] == '/';
     char *url = mem_sprintf("%.*s/.well-known/openid-configuration", TEXT_ARG(base));
-    https_get(oidc->loop, url, oidc->settings.tls, OIDC_DOCUMENT_MAX, oidc_discovered, call);
+    oidc_send(oidc, url, NULL, oidc_discovered, call);
     free(url);
 }
 
@@ -320,8 +331,7 @@ static void oidc_tokens_received(void *arg, struct text document, const char *pr
         oidc_fail(call, OIDC_UNAVAILABLE, "The identity provider's response lacks the %s token",
                   call->tokens.presented == NULL ? oidc_token_name(&oidc->settings) : "ID");
     } else if (is_login) {
-        https_get(oidc->loop, oidc_member(oidc->provider, "jwks_uri"), oidc->settings.tls,
-                  OIDC_DOCUMENT_MAX, oidc_keys_fetched, call);
+        oidc_send(oidc, oidc_member(oidc->provider, "jwks_uri"), NULL, oidc_keys_fetched, call);
     } else {
         struct buf why = { 0 };
         bool is_valid =
@@ -367,8 +377,8 @@ static void oidc_request_tokens(struct oidc_call *call, struct buf *body)
     const struct https_form form = { .authorization = text_part((char *)basic.data, basic.len),
                                      .body = text_part((char *)body->data, body->len) };
     call->sent_ns = loop_now_ns(oidc->loop);
-    https_post(oidc->loop, oidc_member(oidc->provider, "token_endpoint"), oidc->settings.tls, &form,
-               OIDC_DOCUMENT_MAX, oidc_tokens_received, call);
+    oidc_send(oidc, oidc_member(oidc->provider, "token_endpoint"), &form, oidc_tokens_received,
+              call);
     crypto_wipe_buf(&pair);
     crypto_wipe_buf(&basic);
     crypto_wipe_buf(body);

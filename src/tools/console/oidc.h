@@ -29,6 +29,7 @@ struct oidc_settings {
     bool presents_id_token; /* to the brokers, instead of the access token */
     int64_t skew_s;
     struct tls *tls; /* verifies the provider */
+    const struct forward_proxy *proxy;
 };
 
 static inline const char *oidc_token_name(const struct oidc_settings *settings)

@@ -1,7 +1,7 @@
 /* Reads the settings for single sign-on from the console's profile. */
 #include "oidc.h"
 
-#include "tools/shell/profile.h"
+#include "tools/shell/profile_proxy.h"
 
 #include <chronik/http/get.h>
 #include <strings.h>
@@ -95,6 +95,10 @@ bool oidc_settings_read(struct shell *shell, struct oidc_settings *ret_settings)
                             : OIDC_PREFIX "token must be access or id";
     if (fault != NULL) {
         shell_fail(shell, CTL_MISCONFIGURED, "%s", fault);
+        return false;
+    }
+    settings.proxy = profile_proxy(shell);
+    if (settings.proxy == NULL) {
         return false;
     }
     struct text tls[TLS_SETTINGS];

@@ -5,6 +5,7 @@ chronik_layer(shell
     profile_brokers.c
     profile_kerberos.c
     profile_oauth.c
+    profile_proxy.c
     shell.c
     time_arg.c
     units.c

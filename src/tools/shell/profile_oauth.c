@@ -1,5 +1,5 @@
 /* The OAUTHBEARER login of a profile, with the property names of Java's client or of librdkafka. */
-#include "profile.h"
+#include "profile_proxy.h"
 #include "units.h"
 
 #include <chronik/io/crypto.h>
@@ -108,6 +108,7 @@ struct text profile_open_oauth(struct shell *shell, struct text content, const s
             "a SASL extension needs a name of letters other than auth, and a value without commas");
     }
     struct text why = oauth_profile_trust(&p, &options.trusted);
+    options.proxy = profile_proxy_in(shell, content, &why);
     if (why.data == NULL) {
         to->user = options.client_id.len > 0 ? options.client_id : text_of("");
         to->password = TEXT_NULL;

@@ -101,6 +101,12 @@ void stream_secure(struct stream *stream, struct tls *tls)
     stream->secure = tls != NULL;
 }
 
+void stream_secure_tunnel(struct stream *stream, struct tls *tls, const char *host)
+{
+    (void)stream, (void)tls;
+    check(host == NULL); /* no life has a forward proxy */
+}
+
 void stream_secure_if_asked(struct stream *stream, struct tls *tls)
 {
     stream_secure(stream, tls);

@@ -40,6 +40,15 @@ static void got_done(void *arg, struct text document, const char *problem)
     loop_stop(got->loop);
 }
 
+static struct https_request *got_send(struct got *got, const char *url,
+                                      const struct forward_proxy *proxy)
+{
+    const struct https_options options = {
+        .url = url, .tls = ends.client, .proxy = proxy, .max_bytes = 100
+    };
+    return https_send(got->loop, &options, got_done, got);
+}
+
 static void got_free(struct got *got)
 {
     free(got->document);
@@ -53,7 +62,7 @@ static struct got ask(const char *path, const char *answer, bool closes)
     struct got got = { .loop = net->loop };
     char *url = mem_sprintf("https://localhost:%u%s", (unsigned)listener_port(net->listener), path);
     assert_true(https_url_is_valid(url));
-    got.get = https_get(net->loop, url, ends.client, 100, got_done, &got);
+    got.get = got_send(&got, url, NULL);
     while (net->server.n_got == 0 && got.n == 0) {
         net->server.want = 1;
         loop_run(net->loop);
@@ -137,7 +146,7 @@ static void the_certificate_is_for_the_host(void **state)
     struct net *net = net_new_with(&ends);
     struct got got = { .loop = net->loop };
     char *url = mem_sprintf("https://127.0.0.1:%u/", (unsigned)listener_port(net->listener));
-    https_get(net->loop, url, ends.client, 100, got_done, &got);
+    got_send(&got, url, NULL);
     while (got.n == 0) {
         loop_run(net->loop);
     }
@@ -154,7 +163,7 @@ static void a_cancelled_request_has_no_callback(void **state)
     struct net *net = net_new_with(&ends);
     struct got got = { .loop = net->loop };
     char *url = mem_sprintf("https://localhost:%u/", (unsigned)listener_port(net->listener));
-    struct https_request *get = https_get(net->loop, url, ends.client, 100, got_done, &got);
+    struct https_request *get = got_send(&got, url, NULL);
     net->server.want = 1;
     while (net->server.n_got == 0) {
         loop_run(net->loop);
@@ -164,6 +173,59 @@ static void a_cancelled_request_has_no_callback(void **state)
     assert_int_equal(got.n, 0);
     free(url);
     net_free(net);
+}
+
+/* Returns the problem of a request whose proxy answers CONNECT like this, and then closes. */
+static char *ask_proxy(const char *host, const char *answer)
+{
+    struct net *net = net_new_with(NULL);
+    struct got got = { .loop = net->loop };
+    struct arena arena = { 0 };
+    const char *why;
+    const struct forward_proxy_source source = {
+        .value = arena_printf(&arena, "127.0.0.1:%u", (unsigned)listener_port(net->listener)),
+    };
+    got.get = got_send(&got, arena_printf(&arena, "https://%s/keys", host).data,
+                       forward_proxy_read(&source, &arena, &why));
+    net->server.want = 1;
+    while (net->server.n_got == 0) {
+        loop_run(net->loop);
+    }
+    struct text first = arena_printf(&arena, "CONNECT %s:443 HTTP/1.1\r\n", host);
+    assert_memory_equal(net->server.got.data, first.data, first.len);
+    end_send(&net->server, answer, strlen(answer));
+    stream_close_after_flush(net->server.stream);
+    while (got.n == 0) {
+        loop_run(net->loop);
+    }
+    assert_null(got.document);
+    assert_int_equal(got.status, 0);
+    arena_release(&arena);
+    run_until(net, &net->server.closed, 1);
+    net_free(net);
+    return got.problem;
+}
+
+static void a_proxy_cannot_answer_for_the_server(void **state)
+{
+    (void)state;
+    static const char *const CASES[][2] = {
+        { "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", "through the proxy" },
+        { "HTTP/1.0 200 OK\r\n\r\nHTTP/1.0 200 OK\r\n\r\n{}", "through the proxy" },
+        { "HTTP/1.1 400 No\r\nContent-Length: 2\r\n\r\n{}", "status 400: let the proxy reach" },
+        { "HTTP/1.1 407 No\r\n\r\n", "status 407: put USER:PASSWORD@" },
+        { "HTTP/1.1 200 OK\r\n", "cut off" },
+        { "SSH-2.0\r\n", "as a web server" },
+    };
+    char *too_long = mem_sprintf("a%0300d", 0); /* for SNI */
+    for (unsigned i = 0; i < countof(CASES); i++) {
+        char *problem = ask_proxy(i % 2 == 0 ? "[2001:db8::1]" : too_long, CASES[i][0]);
+        if (strstr(problem, CASES[i][1]) == NULL) {
+            fail_msg("%s, not: %s", problem, CASES[i][1]);
+        }
+        free(problem);
+    }
+    free(too_long);
 }
 
 static void addresses(void **state)
@@ -190,6 +252,7 @@ int main(void)
         cmocka_unit_test(documents_that_are_too_long),
         cmocka_unit_test(the_certificate_is_for_the_host),
         cmocka_unit_test(a_cancelled_request_has_no_callback),
+        cmocka_unit_test(a_proxy_cannot_answer_for_the_server),
         cmocka_unit_test(addresses),
     };
     return cmocka_run_group_tests(tests, make_ends, free_ends);

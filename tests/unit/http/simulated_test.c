@@ -203,7 +203,9 @@ static void get_ended(void *arg, struct text document, const char *problem)
 static void get_times_out_only_on_silence(void)
 {
     bool has_ended = false;
-    https_get(host->loop, "http://c1:8080/hold", NULL, 100, get_ended, &has_ended);
+    https_send(host->loop,
+               &(struct https_options){ .url = "http://c1:8080/hold", .max_bytes = 100 }, get_ended,
+               &has_ended);
     for (unsigned i = 0; i < 5; i++) {
         struct http_reply part = { 0 };
         pass_seconds(8);

@@ -1,6 +1,6 @@
 foreach(test loop timer suspend job pool file disk measure listener stream pump token tls
         tls_keys tls_name tls_stores certificate http_client process memory_limit kerberos_rules
-        inodes)
+        inodes forward_proxy)
   chronik_test(io/${test}_test USES chronik_io)
 endforeach()
 target_link_libraries(io-http_client_test PRIVATE chronik_http)

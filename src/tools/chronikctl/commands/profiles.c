@@ -1,6 +1,6 @@
 /* chronikctl profile: how clusters are reached, by name. */
 #include "tools/chronikctl/commands/security/password.h"
-#include "tools/shell/profile.h"
+#include "tools/shell/profile_proxy.h"
 #include "tools/admin/requests.h"
 
 #include <chronik/base/encoding.h>
@@ -72,8 +72,11 @@ void run_profile_describe(struct ctl *ctl)
     encoding_to_utf8(&content);
     struct properties file = { .rest = text_part((char *)content.data, content.len) };
     while (properties_next(&file, &ctl->admin.arena, &setting, &value)) {
+        bool is_proxy = strcasestr(arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(setting)).data,
+                                   FORWARD_PROXY_SETTING) != NULL;
+        bool has_login = is_proxy && value.len > 0 && memchr(value.data, '@', value.len) != NULL;
         output_text(&ctl->output, setting);
-        output_text(&ctl->output, profile_is_secret(setting) ? text_of("***") : value);
+        output_text(&ctl->output, has_login || profile_is_secret(setting) ? text_of("***") : value);
     }
     output_flush(&ctl->output); /* the cells point into the file */
     buf_release(&content);

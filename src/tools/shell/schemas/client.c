@@ -6,7 +6,7 @@
 #include "client.h"
 
 #include "tools/admin/requests.h"
-#include "tools/shell/profile.h"
+#include "tools/shell/profile_proxy.h"
 
 #include <chronik/base/base64.h>
 #include <chronik/io/http_client.h>
@@ -293,6 +293,12 @@ static bool schema_start_http(struct schema_client *client, struct text settings
                     problem.text);
         return false;
     }
+    struct text why;
+    const struct forward_proxy *proxy = profile_proxy_in(client->shell, settings, &why);
+    if (proxy == NULL) {
+        schema_fail(client, CTL_MISCONFIGURED, "%.*s", TEXT_ARG(why));
+        return false;
+    }
     const struct http_client_options options = {
         .timeout_ms = client->shell->timeout_ms,
         .keeps_priority = true,
@@ -300,6 +306,7 @@ static bool schema_start_http(struct schema_client *client, struct text settings
         .chain = pem.chain,
         .key = pem.key,
         .origin = client->shell->login.origin,
+        .proxy = proxy,
     };
     admin_disconnect(&client->admin);
     buf_clear(&client->problem);

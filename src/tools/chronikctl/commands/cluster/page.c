@@ -1,6 +1,8 @@
 /* Fetches a page of a node, and waits for it. */
 #include "page.h"
 
+#include "tools/shell/profile_proxy.h"
+
 #include <chronik/http/get.h>
 #include <chronik/meta/config.h>
 #include <chronik/wire/compress.h>
@@ -37,18 +39,25 @@ struct page page_get(struct ctl *ctl, const char *host, uint16_t port, const cha
     struct page_request request = { .ctl = ctl };
     const char *url =
         arena_printf(&ctl->admin.arena,
-                     strchr(host, ':') != NULL ? "https://[%s]:%u%s" : "https://%s:%u%s", host,
-                     port, path)
+                     strchr(host, ':') != NULL ? "http://[%s]:%u%s" : "http://%s:%u%s", host, port,
+                     path)
             .data;
     if (ctl->shell.is_visitor) { /* no ACL protects that listener */
         return (struct page){ .problem = "a shared console does not use HTTP listeners" };
     }
-    if (!https_url_is_valid(url)) { /* the host comes from the cluster */
+    if (!http_url_is_valid(url)) { /* the host comes from the cluster */
         return (struct page){ .problem = "the address is not valid" };
     }
-    request.get =
-        https_get(ctl->admin.loop, arena_printf(&ctl->admin.arena, "http%s", strchr(url, ':')).data,
-                  NULL, PAGE_MAX, page_done, &request);
+    struct text why;
+    const struct https_options options = {
+        .url = url,
+        .proxy = profile_proxy_in(&ctl->shell, ctl->shell.settings, &why),
+        .max_bytes = PAGE_MAX,
+    };
+    if (options.proxy == NULL) {
+        return (struct page){ .problem = why.data };
+    }
+    request.get = https_send(ctl->admin.loop, &options, page_done, &request);
     while (!request.is_done) {
         loop_run(ctl->admin.loop);
     }

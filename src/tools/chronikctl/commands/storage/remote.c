@@ -1,6 +1,7 @@
 /* The bucket that a command line names. */
 #include "remote.h"
 
+#include "tools/shell/profile_proxy.h"
 #include "tools/shell/units.h"
 
 #include <errno.h>
@@ -14,6 +15,9 @@ struct bucket *ctl_open_bucket(struct ctl *ctl, struct bucket_options *ret_optio
     if (args_has(args, FLAG_TIMEOUT)) {
         units_parse_time(text_of(args_value(args, FLAG_TIMEOUT)), &timeout_ms);
     }
+    struct text proxy = args_has(args, FLAG_HTTP_PROXY)
+                            ? text_of(args_value(args, FLAG_HTTP_PROXY))
+                            : profile_setting(&ctl->shell, FORWARD_PROXY_SETTING);
     *ret_options = (struct bucket_options){
         .url = args->names[0],
         .region = args_value(args, FLAG_REGION),
@@ -22,6 +26,7 @@ struct bucket *ctl_open_bucket(struct ctl *ctl, struct bucket_options *ret_optio
         .credentials_endpoint = args_value(args, FLAG_CREDENTIALS_ENDPOINT),
         .addressing = args_value(args, FLAG_ADDRESSING),
         .headers = args_value(args, FLAG_BUCKET_HEADERS),
+        .proxy = arena_printf(&ctl->shell.line, "%.*s", TEXT_ARG(proxy)).data,
         .variable = ctl->shell.platform->variable,
         .timeout_ms = (unsigned)min_i64(max_i64(timeout_ms, 0), INT32_MAX),
     };
