@@ -192,6 +192,8 @@ void api_metrics(struct api *api, struct metrics *metrics)
                     "result=\"accepted\"", &api->logins.accepted_total);
     metrics_counter(metrics, "chronikd_logins_total", "", "result=\"refused\"",
                     &api->logins.refused_total);
+    metrics_counter(metrics, "chronikd_logins_total", "", "result=\"unverified\"",
+                    &api->logins.unverified_total);
     metrics_counter(metrics, "chronikd_telemetry_dropped_total",
                     "Values pushed by clients that were dropped at a limit.", "",
                     &api->telemetry.dropped_total);

@@ -245,6 +245,9 @@ static void exchange_checked(struct auth_attempt *attempt, enum auth_result resu
     } else if (result == AUTH_ACCEPTED) {
         audit_note_login(attempt->api, &attempt->client, sasl_mechanism_name(attempt->mechanism));
         exchange_forward(x, attempt->client.user);
+    } else if (result == AUTH_UNVERIFIED) {
+        exchange_refuse(x, 503, 503,
+                        "This node cannot verify the token now; see chronikctl status");
     } else {
         if (attempt->rules != NULL) {
             logins->refused_total++;

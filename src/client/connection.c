@@ -55,6 +55,7 @@ struct connection {
     bool is_renewing;  /* new calls wait for a login */
     bool is_open;      /* the first login and checks are done */
     bool is_connected, is_dropped;
+    bool has_problem; /* the node's `problem` is about this connection */
     int16_t min[WIRE_KEY_SLOTS],
         max[WIRE_KEY_SLOTS];      /* versions; max -1: the broker does not have it */
     int32_t correlation_id;       /* of the last request */
@@ -194,6 +195,7 @@ static void connection_set_problem(struct connection *c, const char *problem)
 {
     free(c->node->known.problem);
     c->node->known.problem = mem_strdup(problem);
+    c->has_problem = true;
 }
 
 static void connection_read_versions(struct connection *c,
@@ -584,6 +586,10 @@ void connection_drop(struct connection *c, int error)
             c, "OAuth: no token came in time; check sasl.oauthbearer.token.endpoint.url");
         error = -EREMOTEIO;
     }
+    if (!c->has_problem && error != -ECANCELED && error != -ETIMEDOUT) {
+        free(c->node->known.problem);
+        c->node->known.problem = NULL;
+    }
     oauth_request_cancel(&c->oauth);
     kerberos_exchange_close(c->kerberos);
     c->is_dropped = true;
@@ -612,8 +618,15 @@ static void connection_closed(struct stream *stream, int error)
     if (stream_tls_problem(stream) != NULL) {
         connection_set_problem(c, stream_tls_problem(stream));
     }
+    bool awaits_login = !list_empty(&c->hello.link) && (c->hello.api == &wire_sasl_handshake ||
+                                                        c->hello.api == &wire_sasl_authenticate);
+    if (!c->is_dropped && awaits_login && c->node->client->login.oauth != NULL) {
+        connection_set_problem(c,
+                               "OAuth: the broker disconnected without verifying the token; it "
+                               "may lack the identity provider's keys, and its log has the reason");
+    }
     /* A peer that closes the connection at the first request speaks another protocol. */
-    bool has_answered = c->is_open || c->kerberos != NULL;
+    bool has_answered = c->hello.api != &wire_api_versions || c->is_open;
     connection_drop(c, error != 0 ? error : has_answered ? -ECONNRESET : -EPROTO);
     c->stream = NULL;
     if (c->job == NULL) {

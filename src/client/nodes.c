@@ -65,6 +65,20 @@ struct node *nodes_find(const struct client *client, int32_t id, size_t *ret_at)
     return NULL;
 }
 
+const char *client_node_problem(const struct client *client, int32_t id, int error)
+{
+    size_t at;
+    const struct node *node = id >= 0 ? nodes_find(client, id, &at) : NULL;
+    return node != NULL && node->known.error == error ? node->known.problem : NULL;
+}
+
+const char *client_call_error_text(const struct client_call *call)
+{
+    const char *problem =
+        call->client != NULL ? client_node_problem(call->client, call->node, call->error) : NULL;
+    return problem != NULL ? problem : client_error_text(call->error);
+}
+
 static void nodes_learn_one(struct client *client, const struct metadata_response_broker *broker)
 {
     struct node *same = NULL, *unused = NULL;

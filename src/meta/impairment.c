@@ -13,6 +13,7 @@ const char *impairment_cause(enum impairment impairment)
         [IMPAIRMENT_SLOW_DISK] = "its disk is far slower than those of the other nodes",
         [IMPAIRMENT_SLOW_PROCESSOR] = "its process keeps stalling",
         [IMPAIRMENT_SLOW_LINK] = "its network is far slower than that of the other nodes",
+        [IMPAIRMENT_NO_KEYS] = "it has no keys to verify OAuth tokens",
     };
     return CAUSES[(unsigned)impairment < IMPAIRMENT_COUNT ? impairment : IMPAIRMENT_NONE];
 }
@@ -26,6 +27,8 @@ struct text impairment_advice(enum impairment impairment, int32_t node, struct a
         return problem_advice_for(PROBLEM_DISK_FULL, node, arena);
     case IMPAIRMENT_BROKEN_LINK:
         return problem_advice_for(PROBLEM_NODE_UNREACHABLE, node, arena);
+    case IMPAIRMENT_NO_KEYS:
+        return problem_advice_for(PROBLEM_KEYS_MISSING, node, arena);
     default:
         return problem_advice_for(PROBLEM_NODE_IMPAIRED, node, arena);
     }
@@ -35,7 +38,7 @@ bool impairment_is_spared(const struct image *image, const struct image_partitio
                           unsigned need, const struct image_broker *broker)
 {
     bool is_slow = impairment_is_slowness((enum impairment)broker->impairment);
-    if (broker->impairment == IMPAIRMENT_NONE ||
+    if (broker->impairment == IMPAIRMENT_NONE || broker->impairment == IMPAIRMENT_NO_KEYS ||
         (is_slow && image_has(partition->adding, partition->n_adding, broker->id))) {
         return false;
     }

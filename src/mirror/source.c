@@ -34,8 +34,9 @@ static const char *source_error_text(const struct client_node *node, int error)
     if (error == -EPERM) {
         return "its address is link-local, or outside of chronik.mirror.networks";
     }
-    if (node->problem != NULL && (error == -EPROTO || error == -EPROTONOSUPPORT ||
-                                  error == -ENOKEY || error == -ENOLINK || error == -EREMOTEIO)) {
+    if (node->problem != NULL &&
+        (error == -EPROTO || error == -EPROTONOSUPPORT || error == -ENOKEY || error == -ENOLINK ||
+         error == -EREMOTEIO || error == -ECONNRESET)) {
         return node->problem;
     }
     return client_error_text(error);

@@ -1,5 +1,8 @@
 /* The keys of an issuer, kept up to date: read at the start, every hour, and when a token names an
- * unknown key. After a failure the retries back off. */
+ * unknown key. After a failure the retries back off.
+ *
+ * The file of saved keys has their URL in its first line, and then the downloaded document. It is
+ * only a cache: a file that is damaged, or belongs to another URL, is ignored. */
 #include <chronik/base/backoff.h>
 #include <chronik/sasl/issuer.h>
 
@@ -11,7 +14,6 @@
 
 enum {
     KEYS_MAX = 1 << 20, /* bytes */
-    AGAIN_S = 10,       /* between two reads that tokens cause */
     LOG_AGAIN_S = 60,
     RETRY_DOUBLINGS_MAX = 20,
 };
@@ -30,12 +32,54 @@ struct issuer {
     uint64_t missed_ns;        /* when a token last caused a read; 0: never */
     unsigned n_failures;       /* since the last successful read */
     struct https_request *get; /* the download in progress, or NULL */
-    struct job job;            /* reads the keys if they are in a file */
+    uint64_t n_begun, n_finished, unverified_ns;
+    char *problem;  /* of the last read, or NULL */
+    struct job job; /* reads the keys if they are in a file; else loads or saves them */
     bool job_running, is_gone;
     struct jwk_set *job_keys;
     const char *job_problem;
+    int job_error;
     struct diag_limit limit;
+
+    char *saved_path;
+    struct buf saved;   /* the file's content; a running job owns it */
+    struct buf unsaved; /* the file's next content, or empty */
+    bool may_save;
 };
+
+static void issuer_read(struct issuer *issuer);
+
+static void issuer_destroy(struct issuer *issuer)
+{
+    jwk_set_free(issuer->job_keys);
+    buf_release(&issuer->saved);
+    buf_release(&issuer->unsaved);
+    free(issuer->saved_path);
+    free(issuer->problem);
+    free(issuer);
+}
+
+static void issuer_start_job(struct issuer *issuer, void (*run)(struct job *job),
+                             void (*done)(struct job *job))
+{
+    check(!issuer->job_running);
+    issuer->job_running = true;
+    job_start(issuer->loop, &issuer->job, run, done);
+}
+
+/* Returns the issuer and the job's keys, or NULL if the issuer was freed during the job. */
+static struct issuer *issuer_end_job(struct job *job, struct jwk_set **ret_set)
+{
+    struct issuer *issuer = container_of(job, struct issuer, job);
+    issuer->job_running = false;
+    if (issuer->is_gone) {
+        issuer_destroy(issuer);
+        return NULL;
+    }
+    *ret_set = issuer->job_keys;
+    issuer->job_keys = NULL;
+    return issuer;
+}
 
 /* ---- current keys -----------------------------------------------------------------------------*/
 
@@ -60,6 +104,97 @@ void issuer_return(struct issuer_keys *keys)
     }
 }
 
+static void issuer_use_keys(struct issuer *issuer, struct jwk_set *set)
+{
+    issuer_return(issuer->keys);
+    issuer->keys = mem_zalloc(sizeof *issuer->keys);
+    *issuer->keys = (struct issuer_keys){ set, 1 };
+}
+
+struct issuer_status issuer_status(const struct issuer *issuer)
+{
+    return (struct issuer_status){ .has_keys = issuer->keys != NULL,
+                                   .problem = issuer->problem,
+                                   .n_begun = issuer->n_begun,
+                                   .n_finished = issuer->n_finished,
+                                   .unverified_ns = issuer->unverified_ns };
+}
+
+/* ---- saved keys -------------------------------------------------------------------------------*/
+
+static void issuer_run_load(struct job *job)
+{
+    struct issuer *issuer = container_of(job, struct issuer, job);
+    if (file_load(issuer->saved_path, 2 * (size_t)KEYS_MAX, &issuer->saved) == 0) {
+        struct text rest = text_part((char *)issuer->saved.data, issuer->saved.len);
+        if (rest.len > 0 && text_is(text_cut(&rest, '\n'), issuer->config->place)) {
+            issuer->job_keys = jwk_set_read(rest, &issuer->job_problem);
+        }
+    }
+}
+
+static void issuer_loaded(struct job *job)
+{
+    struct jwk_set *set;
+    struct issuer *issuer = issuer_end_job(job, &set);
+    if (issuer != NULL) {
+        if (set != NULL) {
+            issuer_use_keys(issuer, set);
+        }
+        issuer->n_finished++;
+        issuer_read(issuer);
+    }
+}
+
+/* An outdated file would bring withdrawn keys back, so a failure removes the file. */
+static void issuer_run_save(struct job *job)
+{
+    struct issuer *issuer = container_of(job, struct issuer, job);
+    issuer->job_error = file_replace_private(issuer->saved_path, buf_bytes(&issuer->saved));
+    if (issuer->job_error != 0) {
+        file_remove(issuer->saved_path);
+        buf_clear(&issuer->saved);
+    }
+}
+
+static void issuer_saved(struct job *job);
+
+static void issuer_save(struct issuer *issuer)
+{
+    struct buf *next = &issuer->unsaved, *saved = &issuer->saved;
+    if (!issuer->may_save || issuer->job_running || next->len == 0) {
+        return;
+    }
+    if (next->len != saved->len || memcmp(next->data, saved->data, next->len) != 0) {
+        buf_clear(saved);
+        buf_put(saved, next->data, next->len);
+        issuer_start_job(issuer, issuer_run_save, issuer_saved);
+    }
+    buf_clear(next);
+}
+
+static void issuer_saved(struct job *job)
+{
+    struct jwk_set *none;
+    struct issuer *issuer = issuer_end_job(job, &none);
+    if (issuer == NULL) {
+        return;
+    }
+    if (issuer->job_error != 0) {
+        diag_warn(issuer->diag, DIAG_SERVER,
+                  "cannot save the keys that tokens are signed with: %s; check the directory, or "
+                  "the next start needs the identity provider file=%s",
+                  strerror(-issuer->job_error), issuer->saved_path);
+    }
+    issuer_save(issuer);
+}
+
+void issuer_start_saving(struct issuer *issuer)
+{
+    issuer->may_save = true;
+    issuer_save(issuer);
+}
+
 /* ---- reading ----------------------------------------------------------------------------------*/
 
 /* `set` NULL: the read has failed. */
@@ -68,10 +203,19 @@ static void issuer_read_finished(struct issuer *issuer, struct jwk_set *set, con
     const struct issuer_config *config = issuer->config;
     uint64_t wait = config->refresh_ns;
     uint32_t suppressed;
+    issuer->n_finished++;
+    check(issuer->n_finished == issuer->n_begun);
+    free(issuer->problem);
+    issuer->problem = set == NULL ? mem_strdup(problem) : NULL;
     if (set != NULL) {
-        issuer_return(issuer->keys);
-        issuer->keys = mem_zalloc(sizeof *issuer->keys);
-        *issuer->keys = (struct issuer_keys){ set, 1 };
+        if (issuer->n_failures > 0) {
+            diag_info(issuer->diag, DIAG_SERVER,
+                      "the keys that tokens are signed with were read "
+                      "sasl.oauthbearer.jwks.endpoint.url=%s",
+                      config->place);
+        }
+        issuer_use_keys(issuer, set);
+        issuer->unverified_ns = 0;
         issuer->n_failures = 0;
     } else {
         uint64_t doublings = min_u64(issuer->n_failures++, RETRY_DOUBLINGS_MAX);
@@ -83,7 +227,7 @@ static void issuer_read_finished(struct issuer *issuer, struct jwk_set *set, con
                       "sasl.oauthbearer.jwks.endpoint.url=%s not_shown=%u",
                       problem,
                       issuer->keys != NULL ? "the previous keys stay in use"
-                                           : "until then OAUTHBEARER logins fail",
+                                           : "clients with tokens are disconnected, and retry",
                       config->place, suppressed);
         }
     }
@@ -94,8 +238,13 @@ static void issuer_fetched(void *arg, struct text document, const char *problem)
 {
     struct issuer *issuer = arg;
     issuer->get = NULL;
-    issuer_read_finished(issuer, problem == NULL ? jwk_set_read(document, &problem) : NULL,
-                         problem);
+    struct jwk_set *set = problem == NULL ? jwk_set_read(document, &problem) : NULL;
+    if (set != NULL) {
+        buf_clear(&issuer->unsaved);
+        buf_printf(&issuer->unsaved, "%s\n%.*s", issuer->config->place, TEXT_ARG(document));
+        issuer_save(issuer);
+    }
+    issuer_read_finished(issuer, set, problem);
 }
 
 struct jwk_set *issuer_read_file(const char *path, const char **ret_why)
@@ -121,19 +270,16 @@ static void issuer_run_job(struct job *job)
 
 static void issuer_job_done(struct job *job)
 {
-    struct issuer *issuer = container_of(job, struct issuer, job);
-    issuer->job_running = false;
-    if (issuer->is_gone) {
-        jwk_set_free(issuer->job_keys);
-        free(issuer);
-    } else {
-        issuer_read_finished(issuer, issuer->job_keys, issuer->job_problem);
+    struct jwk_set *set;
+    struct issuer *issuer = issuer_end_job(job, &set);
+    if (issuer != NULL) {
+        issuer_read_finished(issuer, set, issuer->job_problem);
     }
 }
 
-bool issuer_is_reading(const struct issuer *issuer)
+static bool issuer_is_reading(const struct issuer *issuer)
 {
-    return issuer->get != NULL || issuer->job_running;
+    return issuer->n_begun > issuer->n_finished;
 }
 
 static void issuer_read(struct issuer *issuer)
@@ -141,6 +287,7 @@ static void issuer_read(struct issuer *issuer)
     if (issuer_is_reading(issuer)) {
         return;
     }
+    issuer->n_begun++;
     if (issuer_is_remote(issuer->config)) {
         const struct https_options options = { .url = issuer->config->place,
                                                .tls = issuer->config->tls,
@@ -148,8 +295,7 @@ static void issuer_read(struct issuer *issuer)
                                                .max_bytes = KEYS_MAX };
         issuer->get = https_send(issuer->loop, &options, issuer_fetched, issuer);
     } else {
-        issuer->job_running = true;
-        job_start(issuer->loop, &issuer->job, issuer_run_job, issuer_job_done);
+        issuer_start_job(issuer, issuer_run_job, issuer_job_done);
     }
 }
 
@@ -161,7 +307,9 @@ static void issuer_on_refresh_timer(struct timer *timer)
 void issuer_report_unknown_key(struct issuer *issuer)
 {
     uint64_t now = loop_now_ns(issuer->loop);
-    if (issuer->missed_ns == 0 || now >= issuer->missed_ns + AGAIN_S * NS_PER_S) {
+    issuer->unverified_ns = issuer->problem != NULL ? now : 0;
+    if (!issuer_is_reading(issuer) &&
+        (issuer->missed_ns == 0 || now >= issuer->missed_ns + ISSUER_AGAIN_S * NS_PER_S)) {
         issuer->missed_ns = now;
         issuer_read(issuer);
     }
@@ -169,14 +317,21 @@ void issuer_report_unknown_key(struct issuer *issuer)
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
-struct issuer *issuer_new(struct loop *loop, struct diag *diag, const struct issuer_config *config)
+struct issuer *issuer_new(struct loop *loop, struct diag *diag, const struct issuer_config *config,
+                          const char *saved_path)
 {
     struct issuer *issuer = mem_zalloc(sizeof *issuer);
     issuer->loop = loop;
     issuer->diag = diag;
     issuer->config = config;
     timer_init(&issuer->next, loop, issuer_on_refresh_timer);
-    issuer_read(issuer);
+    if (issuer_is_remote(config)) {
+        issuer->saved_path = mem_strdup(saved_path);
+        issuer->n_begun++;
+        issuer_start_job(issuer, issuer_run_load, issuer_loaded);
+    } else {
+        issuer_read(issuer);
+    }
     return issuer;
 }
 
@@ -193,7 +348,7 @@ void issuer_free(struct issuer *issuer)
     if (issuer->job_running) {
         issuer->is_gone = true; /* the job frees it */
     } else {
-        free(issuer);
+        issuer_destroy(issuer);
     }
 }
 

@@ -1,5 +1,5 @@
-/* Verifies tokens, in this order: form, key, signature, times, issuer and audience, user, groups.
- * No claim is trusted before the signature is verified.
+/* Verifies tokens, in this order: form, key, signature, times, issuer and audience, user, required
+ * claims, groups. No claim is trusted before the signature is verified.
  *
  * What can go wrong: the sender chooses the algorithm that a token names, so a key is used only
  * with the algorithms that it is for. */
@@ -173,7 +173,8 @@ static enum jwt_result jwt_check_signature(struct text token, const struct jwk_s
     if (signature_named(json_text(header, "alg"), &how) == NULL) {
         buf_printf(why, "the token is not signed, or its algorithm is unsupported: "
                         "let its issuer use "
-                        "RS256 or ES256");
+                        "RS256 or ES256 algorithm=");
+        diag_put_value(why, text_of(json_text(header, "alg")));
         return JWT_BAD;
     }
     if (json_object_get(header, "crit") != NULL) {
@@ -194,7 +195,8 @@ static enum jwt_result jwt_check_signature(struct text token, const struct jwk_s
     if (!holds) {
         buf_printf(why, "the token's signature is forged");
     }
-    return holds ? JWT_GOOD : JWT_BAD;
+    /* Without a key id, a new key of the issuer looks like a forgery. */
+    return holds ? JWT_GOOD : id[0] == '\0' ? JWT_KEY_UNKNOWN : JWT_BAD;
 }
 
 /* Returns a time claim; negative if it is missing. */
@@ -221,8 +223,10 @@ static bool jwt_check_times(const json_t *claims, const struct jwt_rules *rules,
                    "(sasl.oauthbearer.clock.skew.seconds=%" PRId64 ")",
                    now_s - ends, rules->skew_s);
     } else if (now_s + rules->skew_s < begins) {
-        buf_printf(why, "the token is valid only in %" PRId64 " s: compare the clocks",
-                   begins - now_s);
+        buf_printf(why,
+                   "the token is valid only in %" PRId64 " s: compare the clocks "
+                   "(sasl.oauthbearer.clock.skew.seconds=%" PRId64 ")",
+                   begins - now_s, rules->skew_s);
     }
     return now_s < ends + rules->skew_s && now_s + rules->skew_s >= begins;
 }
@@ -249,6 +253,29 @@ static bool jwt_is_for(const json_t *audience, const char *ours)
     return is_ours;
 }
 
+/* Appends a claim's value for the log. `value` is NULL if the claim is missing. */
+static void jwt_put_found(struct buf *why, const json_t *value)
+{
+    char *json = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+    const char *found = json_is_string(value) ? json_string_value(value) : json;
+    diag_put_value(why, text_of(found != NULL ? found : "(missing)"));
+    free(json);
+}
+
+/* Appends the names of the claims that could name a user. */
+static void jwt_put_names(struct buf *why, const json_t *claims)
+{
+    json_t *object = (json_t *)claims; /* the iterator lacks const */
+    struct buf names = { 0 };
+    for (void *it = json_object_iter(object); it != NULL; it = json_object_iter_next(object, it)) {
+        if (json_string_length(json_object_iter_value(it)) > 0) {
+            buf_printf(&names, "%s%s", names.len > 0 ? "," : "", json_object_iter_key(it));
+        }
+    }
+    diag_put_value(why, text_part((char *)names.data, names.len));
+    buf_release(&names);
+}
+
 static bool jwt_check_claims(const json_t *claims, const struct jwt_rules *rules, int64_t now_s,
                              struct buf *why)
 {
@@ -258,16 +285,21 @@ static bool jwt_check_claims(const json_t *claims, const struct jwt_rules *rules
     }
     if (rules->issuer != NULL && strcmp(issuer, rules->issuer) != 0) {
         buf_printf(why, "the token's issuer is not sasl.oauthbearer.expected.issuer issuer=");
-        diag_put_value(why, text_head(text_of(issuer), 200));
+        jwt_put_found(why, json_object_get(claims, "iss"));
         return false;
     }
     if (rules->audiences != NULL && !jwt_is_for(json_object_get(claims, "aud"), rules->audiences)) {
-        buf_printf(why, "the token's audience is not in sasl.oauthbearer.expected.audience");
+        buf_printf(why,
+                   "the token's audience is not in sasl.oauthbearer.expected.audience audience=");
+        jwt_put_found(why, json_object_get(claims, "aud"));
         return false;
     }
     if (user[0] == '\0') {
-        buf_printf(why, "the token names no user: sasl.oauthbearer.sub.claim.name is %s",
+        buf_printf(why,
+                   "the token names no user: sasl.oauthbearer.sub.claim.name is %s; set it to a "
+                   "claim that the token has claims=",
                    rules->user_claim);
+        jwt_put_names(why, claims);
     }
     return user[0] != '\0';
 }
@@ -291,6 +323,47 @@ static const json_t *jwt_find_claim(const json_t *object, const char *path)
         }
     }
     return NULL;
+}
+
+/* Returns true if the claim, or an item of its list, is that string, boolean or integer. */
+static bool jwt_has_value(const json_t *claim, struct text wanted)
+{
+    size_t n = json_is_array(claim) ? json_array_size(claim) : 1;
+    for (size_t i = 0; i < n; i++) {
+        const json_t *item = json_is_array(claim) ? json_array_get(claim, i) : claim;
+        int64_t number;
+        if ((json_is_string(item) && text_is(wanted, json_string_value(item))) ||
+            (json_is_boolean(item) && text_is(wanted, json_is_true(item) ? "true" : "false")) ||
+            (json_is_integer(item) && text_to_i64(wanted, &number) &&
+             number == json_integer_value(item))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool jwt_check_required(const json_t *claims, const char *required, struct buf *why)
+{
+    bool is_met = true;
+    for (struct text rest = text_of(required); is_met && rest.len > 0;) {
+        struct text item = text_cut(&rest, ',');
+        char *name = text_dup(text_trim(text_cut(&item, '=')));
+        const json_t *claim = jwt_find_claim(claims, name);
+        is_met = false;
+        for (struct text all = text_of(required); !is_met && all.len > 0;) {
+            struct text value = text_cut(&all, ',');
+            is_met = text_is(text_trim(text_cut(&value, '=')), name) &&
+                     jwt_has_value(claim, text_trim(value));
+        }
+        if (!is_met) {
+            buf_printf(
+                why,
+                "the token's claim %s does not match chronik.oauth.required.claims found=", name);
+            jwt_put_found(why, claim);
+        }
+        free(name);
+    }
+    return is_met;
 }
 
 static int jwt_compare_groups(const void *a, const void *b)
@@ -327,8 +400,9 @@ static bool jwt_read_groups(const json_t *claims, const char *claim, struct buf 
         if (names[i] == NULL) {
             buf_printf(why,
                        "the token's claim %s is neither a string nor a list of strings: "
-                       "check chronik.oauth.groups.claim",
+                       "check chronik.oauth.groups.claim found=",
                        claim);
+            jwt_put_found(why, value);
             return false;
         }
     }
@@ -363,6 +437,10 @@ enum jwt_result jwt_check(struct text token, const struct jwk_set *keys,
         result = jwt_check_signature(token, keys, header, why);
     }
     if (result == JWT_GOOD && !jwt_check_claims(claims, rules, now_s, why)) {
+        result = JWT_BAD;
+    }
+    if (result == JWT_GOOD && rules->required_claims != NULL &&
+        !jwt_check_required(claims, rules->required_claims, why)) {
         result = JWT_BAD;
     }
     struct buf groups = { 0 };

@@ -23,8 +23,9 @@ struct auth_client {
 
 enum auth_result {
     AUTH_ACCEPTED,
-    AUTH_REFUSED,   /* the caller logs that, and responds no sooner than `logins.delay_ns` */
-    AUTH_ABANDONED, /* the client has disconnected */
+    AUTH_REFUSED,    /* the caller logs that, and responds no sooner than `logins.delay_ns` */
+    AUTH_UNVERIFIED, /* the credentials may be valid: the caller makes the client retry */
+    AUTH_ABANDONED,  /* the client has disconnected */
 };
 
 /* One check of credentials, embedded by the caller. The attempt, its arena and the credentials stay
@@ -49,6 +50,9 @@ void auth_check_password(struct auth_attempt *attempt, struct text user, struct 
 
 /* Checks that the listener's issuer, which must exist, has signed the token. */
 void auth_check_bearer(struct auth_attempt *attempt, struct text token);
+
+/* Returns false, and logs the attempt as unverified, if no token could be verified now. */
+bool auth_expect_bearer(struct auth_attempt *attempt);
 
 /* Logs a failed login with its reason, at most once a second. */
 void auth_log_refusal(const struct auth_attempt *attempt);

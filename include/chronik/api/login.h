@@ -95,7 +95,7 @@ struct logins {
     bool compares;        /* a hashing job is running */
     uint64_t served[256]; /* `n_compared` at the last job, by hash of the client's address */
     uint64_t n_compared;
-    uint64_t accepted_total, refused_total;
+    uint64_t accepted_total, refused_total, unverified_total;
     struct diag_limit limit; /* rate limit for logging failed logins */
 };
 

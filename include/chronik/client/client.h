@@ -212,6 +212,13 @@ void client_wait(struct client *client);
 /* Describes the error of a call: "connection refused". */
 const char *client_error_text(int error);
 
+/* Returns the `problem` of the node with that id if its last connection has ended with `error`, or
+ * else NULL. The text is valid until the loop runs. */
+const char *client_node_problem(const struct client *client, int32_t id, int error);
+
+/* Like client_error_text(), but prefers the problem of the node that the call was for. */
+const char *client_call_error_text(const struct client_call *call);
+
 /* Returns true if a retry cannot help: the login, the protocol or a long name was refused. */
 bool client_error_is_final(int error);
 

@@ -147,6 +147,9 @@ enum { LEVEL_OF_HIDING = 16 };
  * log lists its files. */
 enum { LEVEL_OF_CHECKED_RESTORES = 16 };
 
+/* From this level on, a node without the keys for OAuth tokens is set aside. */
+enum { LEVEL_OF_MISSING_KEYS = 16 };
+
 /* Kafka's feature for eligible leader replicas (KIP-966). Elections use the ELR at either level;
  * level 0 only changes the ISR that clients see of a partition without a leader. */
 #define ELR_FEATURE "eligible.leader.replicas.version"

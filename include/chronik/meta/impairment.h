@@ -19,10 +19,11 @@ enum impairment {
     IMPAIRMENT_SLOW_DISK,
     IMPAIRMENT_SLOW_PROCESSOR,
     IMPAIRMENT_SLOW_LINK,
+    IMPAIRMENT_NO_KEYS, /* for OAuth tokens; the node replicates well, so it stays in the ISRs */
     IMPAIRMENT_COUNT,
 };
 
-/* Returns true if the node lacks a resource. The later values are delays. */
+/* Returns true if the node lacks a resource. */
 static inline bool impairment_is_shortage(enum impairment impairment)
 {
     return impairment == IMPAIRMENT_NO_DESCRIPTORS || impairment == IMPAIRMENT_FULL_DISK;
@@ -30,13 +31,14 @@ static inline bool impairment_is_shortage(enum impairment impairment)
 
 static inline bool impairment_is_slowness(enum impairment impairment)
 {
-    return impairment >= IMPAIRMENT_SLOW_DISK;
+    return impairment >= IMPAIRMENT_SLOW_DISK && impairment <= IMPAIRMENT_SLOW_LINK;
 }
 
 /* Returns true if the node replicates records, however slowly. */
 static inline bool impairment_can_write(enum impairment impairment)
 {
-    return impairment == IMPAIRMENT_NONE || impairment_is_slowness(impairment);
+    return impairment == IMPAIRMENT_NONE || impairment == IMPAIRMENT_NO_KEYS ||
+           impairment_is_slowness(impairment);
 }
 
 /* Return a clause such as "its disk is full", and the advice for the node. They accept any value
@@ -77,6 +79,7 @@ struct vitals {
     struct vitals_link links[2];
     bool has_saturated_peer; /* a slow follower lacks the capacity for this leader's load */
     int32_t saturated_peer;
+    bool lacks_keys; /* a listener has no keys for OAuth tokens */
 };
 
 #endif

@@ -216,6 +216,9 @@ bool meta_node_is_saturated(const struct meta *meta, int32_t id);
 struct vitals;
 void meta_note_vitals(struct meta *meta, const struct vitals *vitals);
 
+/* Returns true if the controller has lately found that every serving node lacks OAuth keys. */
+bool meta_all_lack_keys(const struct meta *meta);
+
 void meta_metrics(struct meta *meta, struct metrics *metrics);
 
 /* ---- requests ---------------------------------------------------------------------------------*/

@@ -28,7 +28,9 @@ struct jwt_rules {
     const char *audiences;    /* accepted values of "aud", separated by commas; NULL: any */
     const char *user_claim;   /* the claim with the user's name: "sub" */
     const char *groups_claim; /* a name, or a path such as "realm_access.roles"; NULL: none */
-    int64_t skew_s;           /* allowed difference between clocks */
+    /* NAME=VALUE, separated by commas; NULL: none. Each name needs one of its values. */
+    const char *required_claims;
+    int64_t skew_s; /* allowed difference between clocks */
 };
 
 enum jwt_result {

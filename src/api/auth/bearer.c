@@ -1,5 +1,9 @@
 /* Checks an OAuth token against the keys of the listener's issuer. A signature takes up to a
- * millisecond, so it is checked in a job. */
+ * millisecond, so it is checked in a job.
+ *
+ * An issuer may sign with a new key as soon as it publishes the key. So an unknown key makes a
+ * token invalid only if a read that began after the token's arrival has not found the key. Without
+ * such a read the token is unverified, because a refusal would end the client's application. */
 #include <chronik/api/api.h>
 
 #include <chronik/io/job.h>
@@ -18,10 +22,13 @@ struct bearer {
     struct jwt jwt;
     struct buf why;
     struct timer again;
-    uint64_t until_ns; /* end of the wait for new keys; 0: not waiting yet */
+    uint64_t until_ns;    /* the end of the wait for new keys */
+    uint64_t n_earlier;   /* reads of the keys that began before the token arrived */
+    uint64_t n_consulted; /* reads that had finished at the last check */
+    bool is_unverified;
 };
 
-enum { KEYS_WAIT_S = 5, KEYS_POLL_MS = 20 };
+enum { KEYS_WAIT_S = ISSUER_AGAIN_S + 3, KEYS_POLL_MS = 20 };
 
 static void bearer_check(struct job *job)
 {
@@ -30,12 +37,37 @@ static void bearer_check(struct job *job)
                                bearer->now_ms / 1000, &bearer->jwt, &bearer->why);
 }
 
+static void bearer_log_unverified(struct auth_attempt *attempt)
+{
+    const char *problem = issuer_status(attempt->rules->issuer).problem;
+    attempt->why = arena_printf(attempt->arena,
+                                "the token cannot be verified, because its key cannot be read from "
+                                "sasl.oauthbearer.jwks.endpoint.url: %s",
+                                problem != NULL ? problem : "there is no response yet");
+    attempt->api->logins.unverified_total++;
+    auth_log_refusal(attempt);
+}
+
+bool auth_expect_bearer(struct auth_attempt *attempt)
+{
+    const struct issuer_status status = issuer_status(attempt->rules->issuer);
+    if (status.has_keys || status.problem == NULL) {
+        return true;
+    }
+    issuer_report_unknown_key(attempt->rules->issuer);
+    bearer_log_unverified(attempt);
+    return false;
+}
+
 static void bearer_end(struct bearer *bearer)
 {
     struct auth_attempt *attempt = bearer->attempt;
     enum auth_result result;
     if (!attempt->is_connected(attempt)) {
         result = AUTH_ABANDONED;
+    } else if (bearer->is_unverified) {
+        result = AUTH_UNVERIFIED;
+        bearer_log_unverified(attempt);
     } else if (bearer->result != JWT_GOOD) {
         result = AUTH_REFUSED;
         attempt->why =
@@ -66,45 +98,44 @@ static void bearer_start(struct bearer *bearer)
 {
     buf_clear(&bearer->why);
     bearer->keys = issuer_borrow(bearer->issuer);
+    bearer->n_consulted = issuer_status(bearer->issuer).n_finished;
     job_start_crypto(bearer->attempt->api->loop, &bearer->job, bearer_check, bearer_checked);
 }
 
-/* An issuer may sign with a new key as soon as it publishes it. So this waits for the keys to be
- * reread, then checks the token once more. */
-static void bearer_wait(struct timer *timer)
+/* Decides about a token whose key was unknown at the last check, or waits for the next read. */
+static void bearer_await_key(struct timer *timer)
 {
     struct bearer *bearer = container_of(timer, struct bearer, again);
     const struct auth_attempt *attempt = bearer->attempt;
     if (!attempt->is_connected(attempt)) {
         bearer_end(bearer);
-    } else if (issuer_is_reading(bearer->issuer) &&
-               loop_now_ns(attempt->api->loop) < bearer->until_ns) {
-        timer_set_in(timer, KEYS_POLL_MS * NS_PER_MS);
-    } else {
+        return;
+    }
+    const struct issuer_status status = issuer_status(bearer->issuer);
+    bool is_late = loop_now_ns(attempt->api->loop) >= bearer->until_ns;
+    bool has_news = status.n_finished > bearer->n_consulted;
+    if (status.problem == NULL && has_news && !is_late) {
         bearer_start(bearer);
+    } else if (status.problem == NULL && !has_news && bearer->n_consulted > bearer->n_earlier) {
+        bearer_end(bearer);
+    } else {
+        bearer->is_unverified = status.problem != NULL || is_late;
+        issuer_report_unknown_key(bearer->issuer);
+        if (bearer->is_unverified) {
+            bearer_end(bearer);
+        } else {
+            timer_set_in(timer, KEYS_POLL_MS * NS_PER_MS);
+        }
     }
-}
-
-static bool bearer_waits(struct bearer *bearer)
-{
-    struct loop *loop = bearer->attempt->api->loop;
-    if (bearer->result != JWT_KEY_UNKNOWN || bearer->until_ns != 0) {
-        return false;
-    }
-    issuer_report_unknown_key(bearer->issuer);
-    if (issuer_is_reading(bearer->issuer)) {
-        bearer->until_ns = loop_now_ns(loop) + KEYS_WAIT_S * NS_PER_S;
-        timer_init(&bearer->again, loop, bearer_wait);
-        timer_set_in(&bearer->again, KEYS_POLL_MS * NS_PER_MS);
-    }
-    return bearer->until_ns != 0;
 }
 
 static void bearer_checked(struct job *job)
 {
     struct bearer *bearer = container_of(job, struct bearer, job);
     issuer_return(bearer->keys);
-    if (!bearer->attempt->is_connected(bearer->attempt) || !bearer_waits(bearer)) {
+    if (bearer->result == JWT_KEY_UNKNOWN) {
+        bearer_await_key(&bearer->again);
+    } else {
         bearer_end(bearer);
     }
 }
@@ -118,6 +149,9 @@ void auth_check_bearer(struct auth_attempt *attempt, struct text token)
         .rules = &issuer_config(attempt->rules->issuer)->rules,
         .token = token,
         .now_ms = loop_wall_ms(attempt->api->loop),
+        .until_ns = loop_now_ns(attempt->api->loop) + KEYS_WAIT_S * NS_PER_S,
+        .n_earlier = issuer_status(attempt->rules->issuer).n_begun,
     };
+    timer_init(&bearer->again, attempt->api->loop, bearer_await_key);
     bearer_start(bearer);
 }

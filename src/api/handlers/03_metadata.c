@@ -47,11 +47,15 @@ struct metadata_state {
 
 /* ---- brokers ----------------------------------------------------------------------------------*/
 
-/* A connection to a broker without descriptors would wait for the client's timeout. */
+/* A connection to a broker without descriptors would wait for the client's timeout. A broker
+ * without OAuth keys disconnects clients with tokens, which uses up their retries. */
 static bool metadata_hides(const struct request *request, const struct image_broker *broker)
 {
     const struct api_connection *connection = request_connection(request);
-    return broker->impairment == IMPAIRMENT_NO_DESCRIPTORS && broker->id != request->api->node_id &&
+    bool has_token = request->login != NULL && request->login->mechanism == SASL_OAUTHBEARER;
+    bool is_unusable = broker->impairment == IMPAIRMENT_NO_DESCRIPTORS ||
+                       (broker->impairment == IMPAIRMENT_NO_KEYS && has_token);
+    return is_unusable && broker->id != request->api->node_id &&
            broker->id != api_controller(request) &&
            image_leader_count(meta_image(request->api->meta), broker->id) == 0 &&
            connection != NULL && !connection_is_own_tool(connection);

@@ -13,6 +13,24 @@
  * it would suspect the network, and retry. */
 #include "sasl.h"
 
+static bool sasl_is_connected(const struct auth_attempt *auth)
+{
+    return container_of((struct auth_attempt *)auth, struct attempt, auth)->request->login != NULL;
+}
+
+static struct auth_attempt sasl_auth_of(struct request *request)
+{
+    return (struct auth_attempt){
+        .api = request->api,
+        .arena = &request->arena,
+        .rules = request->login->rules,
+        .mechanism = request->login->mechanism,
+        .is_connected = sasl_is_connected,
+        .done = sasl_checked,
+        .client = { text_of(""), request->peer, request->listener, TEXT_NULL },
+    };
+}
+
 /* ---- the mechanism ----------------------------------------------------------------------------*/
 
 void handle_sasl_handshake(struct request *request)
@@ -41,6 +59,12 @@ void handle_sasl_handshake(struct request *request)
     login->mechanism = mechanism;
     login->raw_sasl = request->header.api_version == 0;
     login->state = LOGIN_AGREED;
+    /* kafkajs retries after a disconnection only if it has not sent its token yet. */
+    struct attempt attempt = { .request = request, .auth = sasl_auth_of(request) };
+    if (mechanism == SASL_OAUTHBEARER && !auth_expect_bearer(&attempt.auth)) {
+        request_finish(request, REQUEST_CLOSE);
+        return;
+    }
     request_reply(request);
 }
 
@@ -128,11 +152,6 @@ void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left
     request_reply(request);
 }
 
-static bool sasl_is_connected(const struct auth_attempt *auth)
-{
-    return container_of((struct auth_attempt *)auth, struct attempt, auth)->request->login != NULL;
-}
-
 void sasl_checked(struct auth_attempt *auth, enum auth_result result)
 {
     struct attempt *attempt = container_of(auth, struct attempt, auth);
@@ -143,6 +162,7 @@ void sasl_checked(struct auth_attempt *auth, enum auth_result result)
     case AUTH_REFUSED:
         sasl_refuse(attempt);
         break;
+    case AUTH_UNVERIFIED: /* clients give up after an error, but retry after a disconnection */
     case AUTH_ABANDONED:
         sasl_wipe_message(attempt->request);
         request_finish(attempt->request, REQUEST_CLOSE);
@@ -255,15 +275,7 @@ void handle_sasl_authenticate(struct request *request)
     }
     struct attempt *attempt = request_alloc(request, 1, sizeof *attempt);
     attempt->request = request;
-    attempt->auth = (struct auth_attempt){
-        .api = request->api,
-        .arena = &request->arena,
-        .rules = login->rules,
-        .mechanism = login->mechanism,
-        .is_connected = sasl_is_connected,
-        .done = sasl_checked,
-        .client = { text_of(""), request->peer, request->listener, TEXT_NULL },
-    };
+    attempt->auth = sasl_auth_of(request);
     if (login->mechanism == SASL_PLAIN) {
         plain_take(attempt, in->auth_bytes);
     } else if (login->mechanism == SASL_OAUTHBEARER) {

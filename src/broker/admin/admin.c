@@ -45,10 +45,16 @@ static struct http_reply admin_probe(struct broker *broker, bool is_in_sync)
         startup_explain(broker, &reply.body);
     } else if (reason == NULL && broker->readiness.awaits_vote) {
         buf_printf(&reply.body, "waiting for its vote on the metadata");
+    } else if (reason == NULL && broker->readiness.awaits_keys) {
+        buf_printf(&reply.body, "waiting for the identity provider");
     } else if (reason == NULL && !r->catch_up.done) {
         catch_up_describe(r, &reply.body);
     } else {
         buf_printf(&reply.body, "%s", reason != NULL ? reason : startup_text(broker));
+    }
+    if (reason == NULL && readiness_find_keyless(broker) != NULL) {
+        buf_printf(&reply.body, "; OAuth tokens cannot be verified without the keys of "
+                                "sasl.oauthbearer.jwks.endpoint.url");
     }
     if (reason == NULL && uncertified != NULL) {
         buf_printf(&reply.body, "; listener %s waits for a certificate", uncertified);

@@ -239,14 +239,53 @@ static void health_check_certificates(struct health_report *report)
             continue;
         }
         const char *span = health_duration(report->arena, fabs((double)(expiry_s - now_s)));
-        health_note(
-            report,
-            arena_printf(report->arena,
-                         "the certificate of listener %s on node %" PRId32 " %s %s%s", listener,
-                         broker->node_id, expiry_s > now_s ? "expires in" : "expired", span,
-                         expiry_s > now_s ? "" : " ago"),
-            advice_text(cluster_ca_certifies(broker, listener) ? ADVICE_RENEW_AUTHORITY
-                                                               : ADVICE_REPLACE_CERTIFICATE));
+        bool has_expired = expiry_s <= now_s;
+        if (has_expired) {
+            health_about(report, PROBLEM_CERTIFICATE_EXPIRED);
+        }
+        health_warn(report,
+                    arena_printf(report->arena,
+                                 "the certificate of listener %s on node %" PRId32 " %s %s%s",
+                                 listener, broker->node_id, has_expired ? "expired" : "expires in",
+                                 span, has_expired ? " ago" : ""),
+                    advice_text(cluster_ca_certifies(broker, listener)
+                                    ? ADVICE_RENEW_AUTHORITY
+                                    : ADVICE_REPLACE_CERTIFICATE),
+                    has_expired);
+    }
+}
+
+/* Earlier keys do no harm until the issuer signs with a new key. */
+static void health_check_keys(struct health_report *report)
+{
+    enum { UNVERIFIED_S = 60 }; /* a token counts for this long; clients retry more often */
+    const struct broker *broker = report->broker;
+    for (unsigned i = 0; i < broker->options->n_listeners; i++) {
+        const struct issuer *issuer = broker->login_rules[i].issuer;
+        if (issuer == NULL) {
+            continue;
+        }
+        const struct issuer_status status = issuer_status(issuer);
+        if (status.has_keys && status.problem == NULL) {
+            continue;
+        }
+        bool is_fault = !status.has_keys || (status.unverified_ns != 0 &&
+                                             loop_now_ns(broker->loop) <
+                                                 status.unverified_ns + UNVERIFIED_S * NS_PER_S);
+        const char *effect = !status.has_keys ? "has no keys to verify OAuth tokens"
+                             : is_fault       ? "cannot verify OAuth tokens that have a new key"
+                                              : "verifies OAuth tokens with earlier keys";
+        struct text message = arena_printf(
+            report->arena, "listener %s on node %" PRId32 " %s, because it cannot read %s: %s",
+            broker->options->listeners[i].name, broker->node_id, effect,
+            issuer_config(issuer)->place,
+            status.problem != NULL ? status.problem : "there is no response yet");
+        if (is_fault) {
+            health_about(report, PROBLEM_KEYS_MISSING);
+        }
+        health_warn(report, message,
+                    problem_advice_for(PROBLEM_KEYS_MISSING, broker->node_id, report->arena),
+                    is_fault);
     }
 }
 
@@ -406,6 +445,7 @@ static const struct {
     { "strays", health_check_strays, false },
     { "restores", health_check_restores, true },
     { "certificates", health_check_certificates, false },
+    { "oauth-keys", health_check_keys, false },
     { "defaults", defaults_check_health, false },
     { "restorable", restorable_check_health, true },
     { "mounts", mounts_check_health, false },

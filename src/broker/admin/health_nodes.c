@@ -169,6 +169,7 @@ void health_collect_impairments(struct buf *out, void *arg)
         [IMPAIRMENT_SLOW_DISK] = "slow-disk",
         [IMPAIRMENT_SLOW_PROCESSOR] = "slow-processor",
         [IMPAIRMENT_SLOW_LINK] = "slow-network",
+        [IMPAIRMENT_NO_KEYS] = "no-oauth-keys",
     };
     const struct broker *broker = arg;
     metrics_write_head(out, NAME, "gauge",

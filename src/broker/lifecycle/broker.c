@@ -156,7 +156,9 @@ static int listen_all(struct broker *broker)
                                        .kerberos = l->kerberos,
                                        .session_ms = l->session_ms };
         if (l->issuer.place != NULL) {
-            rules->issuer = issuer_new(broker->loop, broker->diag, &l->issuer);
+            char *path = mem_sprintf("%s/chronik-oauth-keys.%s", options->data_dir, l->name);
+            rules->issuer = issuer_new(broker->loop, broker->diag, &l->issuer, path);
+            free(path);
         }
         int error = server_listen(broker->server, l->name, l->host, l->port, l->tls,
                                   l->mechanisms != 0 ? rules : NULL, &broker->ports[i]);

@@ -196,6 +196,7 @@ static const struct guard_setting {
     { "ssl.client.auth", "client.auth", .subject = "clients", .is_switch = true },
     { "authorizer.class.name", "authorizer.class", .subject = "clients" },
     { "chronik.oauth.groups.claim", "chronik.oauth.group", .subject = "clients" },
+    { "chronik.oauth.required.claims", "chronik.oauth.require", .subject = "clients" },
     { TOPIC_POLICY_PREFIX, .subject = "topics", .advice = "a rule that the topic policy has" },
 };
 

@@ -51,16 +51,19 @@ static void options_check_topic_policy(struct options *o)
     arena_release(&arena);
 }
 
-/* A claim for the wrong listener would leave the groups' deny ACLs without effect. */
-static void options_check_groups_claims(struct options *o)
+/* A claim for the wrong listener would leave the groups' deny ACLs without effect, or admit
+ * every account. */
+static void options_check_claims(struct options *o)
 {
     for (size_t i = 0; i < o->settings.n; i++) {
         const char *name = o->settings.items[i].name, *claim = o->settings.items[i].value;
-        bool is_ignored =
-            claim[0] != '\0' && config_of_listener(text_of(name)) ==
-                                    config_broker_setting(SETTING_CHRONIK_OAUTH_GROUPS_CLAIM);
+        const struct config_def *def = config_of_listener(text_of(name));
+        bool is_ignored = claim[0] != '\0' &&
+                          (def == config_broker_setting(SETTING_CHRONIK_OAUTH_GROUPS_CLAIM) ||
+                           def == config_broker_setting(SETTING_CHRONIK_OAUTH_REQUIRED_CLAIMS));
         for (size_t k = 0; k < o->n_listeners && is_ignored; k++) {
-            is_ignored = o->listeners[k].issuer.rules.groups_claim != claim;
+            const struct jwt_rules *rules = &o->listeners[k].issuer.rules;
+            is_ignored = rules->groups_claim != claim && rules->required_claims != claim;
         }
         if (is_ignored) {
             options_refuse(
@@ -85,7 +88,7 @@ void options_check_rules(struct options *o)
     struct text class = options_get(o, SETTING_AUTHORIZER_CLASS_NAME);
     struct text users = options_get(o, SETTING_SUPER_USERS);
     check_super_users(o, users);
-    options_check_groups_claims(o);
+    options_check_claims(o);
     options_check_topic_policy(o);
     if (class.len > 0) {
         check_authorizer(o, class);

@@ -92,6 +92,21 @@ static void token_find_keys(struct options *o, struct options_listener *l, const
     }
 }
 
+static const char *token_require_claims(struct options *o, const struct options_listener *l)
+{
+    const char *name;
+    struct text list = token_get(o, l, SETTING_CHRONIK_OAUTH_REQUIRED_CLAIMS, &name);
+    for (struct text rest = list; rest.len > 0;) {
+        struct text item = text_cut(&rest, ','), value = item;
+        if (text_trim(text_cut(&value, '=')).len == 0 || text_trim(value).len == 0) {
+            options_refuse(o, name,
+                           "\"%.*s\" is not NAME=VALUE: to allow several values, repeat the name",
+                           TEXT_ARG(item));
+        }
+    }
+    return list.len > 0 ? list.data : NULL;
+}
+
 void options_derive_tokens(struct options *o, struct options_listener *l, const char *jaas_name,
                            const struct jaas *jaas)
 {
@@ -108,6 +123,7 @@ void options_derive_tokens(struct options *o, struct options_listener *l, const 
     if (text_starts_with(groups, "$.") || text_starts_with(groups, "$[")) {
         options_refuse(o, name, "JSONPath is not supported: write groups, or realm_access.roles");
     }
+    rules->required_claims = token_require_claims(o, l);
     text_to_i64(token_get(o, l, SETTING_SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS, &name),
                 &rules->skew_s);
     issuer->refresh_ns = token_get_ns(o, l, SETTING_SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS);

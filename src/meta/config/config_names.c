@@ -52,6 +52,7 @@ static bool is_of_listeners(struct text setting)
            text_starts_with(setting, "sasl.oauthbearer.") ||
            text_starts_with(setting, "sasl.kerberos.") ||
            text_is(setting, "chronik.oauth.groups.claim") ||
+           text_is(setting, "chronik.oauth.required.claims") ||
            text_is(setting, "chronik.proxy.networks");
 }
 

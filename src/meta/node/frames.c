@@ -12,15 +12,17 @@
  *   unsupported  1 version, 2 request kind, 3 sequence: this release does not know the request
  *   heartbeat    1 term uint64, 9 index uint64 of the controller's image; 17 Raft index of the set
  *                of servers uint64, 25 their number uint8, for each its id uint64 and its role
- *                uint8; then the digest of the timelines: index uint64, CRC uint32. Older releases
- *                end before the digest, or before the set
+ *                uint8; then the digest of the timelines: index uint64, CRC uint32; then uint8 1:
+ *                all nodes lack OAuth keys. Older releases end before that byte, before the
+ *                digest, or before the set
  *   reply        1 index uint64 of the image; 9 id uint64 of the Raft replica, 0 if none; 17 size
  *                uint64 of the log directory's file system, 25 its free bytes; 33 uint8 1: the
  *                replica is empty and waits to be added; 34 size uint64 of all logs; 42 vitals.
  *                Older releases omit the vitals, or only observers reply, with the first field
  *   vitals       0 room uint8, 1 disk_ms uint32, 5 loop_ms uint32, 9 written_kb uint32; 13 for each
  *                of two links its peer int32, delay_ms uint32, and uint8 1: it is broken; 31 a
- *                saturated peer int32, -1 if none. Release 1.1.0 omits the last field
+ *                saturated peer int32, -1 if none; 35 uint8 1: it lacks OAuth keys. Older releases
+ *                omit the last field, or the last two fields
  *   deposit      1 step uint8, 2 wait in ms uint64; 10 term, 18 vote, 26 term and 34 index of the
  *                last entry, all uint64
  *
@@ -103,7 +105,7 @@ void meta_send_heartbeat(struct meta *meta, int32_t peer)
     size_t n = has_members ? raft_node_members(meta->replica.node, members) : 0;
     size_t digest_at = HEARTBEAT_MEMBERS_HEAD + n * HEARTBEAT_MEMBER;
     struct history_digest digest = history_digest_of(meta->image);
-    uint8_t *to = chain_reserve(&frame, digest_at + HEARTBEAT_DIGEST);
+    uint8_t *to = chain_reserve(&frame, digest_at + HEARTBEAT_DIGEST + 1);
     to[0] = FRAME_HEARTBEAT;
     store_be64(to + 1, meta->role.term);
     store_be64(to + 9, image_index(meta->image));
@@ -115,6 +117,7 @@ void meta_send_heartbeat(struct meta *meta, int32_t peer)
     }
     store_be64(to + digest_at, digest.index);
     store_be32(to + digest_at + 8, digest.crc);
+    to[digest_at + HEARTBEAT_DIGEST] = meta->heartbeat.all_lack_keys;
     meta_frame_send(meta, peer, &frame);
 }
 
@@ -131,12 +134,13 @@ static void put_vitals(uint8_t *to, const struct vitals *v)
         link[8] = v->links[i].is_broken;
     }
     store_be32(to + VITALS_BYTES, v->has_saturated_peer ? (uint32_t)v->saturated_peer : UINT32_MAX);
+    to[VITALS_BYTES + 4] = v->lacks_keys;
 }
 
 void meta_send_heartbeat_reply(struct meta *meta, int32_t peer)
 {
     struct chain frame = { 0 };
-    uint8_t *to = chain_reserve(&frame, REPLY_BYTES + VITALS_BYTES + 4);
+    uint8_t *to = chain_reserve(&frame, REPLY_BYTES + VITALS_BYTES + 5);
     to[0] = FRAME_HEARTBEAT_REPLY;
     store_be64(to + 1, image_index(meta->image));
     store_be64(to + 9, meta->replica.node != NULL ? meta->replica.config.id : 0);
@@ -325,6 +329,8 @@ static int receive_heartbeat(struct meta *meta, struct meta_peer *peer, struct b
         digest.index = load_be64(frame.data + digest_at);
         digest.crc = load_be32(frame.data + digest_at + 8);
     }
+    size_t keys_at = digest_at + HEARTBEAT_DIGEST;
+    meta->heartbeat.all_lack_keys = frame.len > keys_at && frame.data[keys_at] != 0;
     meta_heartbeat_received(meta, peer, load_be64(frame.data + 1), load_be64(frame.data + 9),
                             &members, digest);
     return 0;
@@ -343,6 +349,7 @@ static struct vitals take_vitals(const uint8_t *from, size_t len)
     }
     v.saturated_peer = len >= VITALS_BYTES + 4 ? (int32_t)load_be32(from + VITALS_BYTES) : -1;
     v.has_saturated_peer = v.saturated_peer >= 0;
+    v.lacks_keys = len > VITALS_BYTES + 4 && from[VITALS_BYTES + 4] != 0;
     return v;
 }
 

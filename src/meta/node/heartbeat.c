@@ -27,6 +27,7 @@ static void heartbeat_watch(struct meta *meta)
     if (controller_watch(c, meta->liveness.session_ns)) {
         meta_controller_recheck(meta);
     }
+    meta->heartbeat.all_lack_keys = watch_all_lack_keys(c, meta->liveness.session_ns);
     if (self != NULL && self->impairment != IMPAIRMENT_NONE && is_relieved) {
         meta_resign_to_unimpaired(meta);
     }
@@ -36,6 +37,11 @@ bool meta_node_is_saturated(const struct meta *meta, int32_t id)
 {
     const struct controller_node *node = controller_find_node(&meta->controller, id);
     return node != NULL && watch_holds_producers_back(&meta->controller, &node->watch);
+}
+
+bool meta_all_lack_keys(const struct meta *meta)
+{
+    return meta->heartbeat.all_lack_keys;
 }
 
 void meta_note_vitals(struct meta *meta, const struct vitals *vitals)

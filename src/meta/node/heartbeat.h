@@ -19,6 +19,8 @@ struct meta_heartbeat {
     struct disk_space disk_space;
     uint64_t log_bytes;
     struct vitals vitals;
+
+    bool all_lack_keys; /* according to the last heartbeat that was sent or received */
 };
 
 void meta_heartbeat_init(struct meta *meta);

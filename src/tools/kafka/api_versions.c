@@ -96,7 +96,7 @@ static void api_versions_run(struct kafka *k)
         buf_printf(out, "%.*s:%d (id: %d rack: %.*s isFenced: false) -> ", TEXT_ARG(b->host),
                    b->port, b->node_id, TEXT_ARG(b->rack.data ? b->rack : text_of("null")));
         if (call->error != 0) {
-            buf_printf(out, "ERROR: %s\n", client_error_text(call->error));
+            buf_printf(out, "ERROR: %s\n", client_call_error_text(call));
             continue;
         }
         buf_printf(out, "(");

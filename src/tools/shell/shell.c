@@ -158,18 +158,18 @@ static void shell_fail_call(struct shell *shell, const struct client_call *call)
     } else if (call->is_in_doubt) {
         shell_fail(shell, CTL_FAILED,
                    "%s: the change may have been made: check before you repeat it",
-                   client_error_text(call->error));
+                   client_call_error_text(call));
     } else if (call->error == -ENOKEY) {
         shell_fail(
             shell, CTL_DENIED, "%s",
             client_login_problem(call->client != NULL ? call->client : shell->admin->client));
     } else if (call->node >= 0) {
         shell_fail(shell, CTL_FAILED, "node %d: %s; chronikctl status says more", call->node,
-                   client_error_text(call->error));
+                   client_call_error_text(call));
     } else if (call->error == -EACCES || call->error == -EOPNOTSUPP) {
         shell_fail(shell, CTL_DENIED,
                    "%s: check user, password and sasl.mechanism in the file of --command-config",
-                   client_error_text(call->error));
+                   client_call_error_text(call));
     } else if (call->error == -EPROTONOSUPPORT || call->error == -EMSGSIZE) {
         shell_fail(shell, CTL_FAILED, "the request failed: %s", client_error_text(call->error));
     } else {

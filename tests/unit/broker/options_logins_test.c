@@ -129,6 +129,7 @@ static void tokens_need_an_issuer_an_audience_and_keys(void **state)
         { "", "sasl.oauthbearer.expected.issuer: listener SASL_PLAINTEXT offers OAUTHBEARER" },
         { "sasl.oauthbearer.expected.issuer=i", "have as \"aud\"" },
         { "sasl.oauthbearer.jwks.endpoint.url=http://a/keys", "https://HOST/PATH or file:///PATH" },
+        { "chronik.oauth.required.claims=hd=a.com,b.com", "\"b.com\" is not NAME=VALUE" },
         { "sasl.oauthbearer.jwks.endpoint.url=file:keys", "https://HOST/PATH or file:///PATH" },
         { "sasl.oauthbearer.jwks.endpoint.url=file:///nowhere/keys", "No such file" },
         { "sasl.oauthbearer.jwks.endpoint.url=file:///dev/null", "it is no JSON" },

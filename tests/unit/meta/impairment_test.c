@@ -100,6 +100,30 @@ static void a_former_leader_stays_in_sync_until_it_knows_its_successor(void **st
     end(&t);
 }
 
+static void a_node_without_keys_leads_only_if_the_cluster_needs_it(void **state)
+{
+    (void)state;
+    begin_settled("2");
+    vitals[3].lacks_keys = true;
+    pass_ms(SESSION_MS);
+    expect_state(3, 3, IMPAIRMENT_NONE); /* an older release would take the value for slowness */
+    end(&t);
+
+    begin_at(LEVEL_OF_MISSING_KEYS, "2");
+    vitals[1].lacks_keys = vitals[2].lacks_keys = vitals[3].lacks_keys = true;
+    pass_ms(2 * SESSION_MS);
+    expect_state(3, 3, IMPAIRMENT_NONE);
+    assert_true(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));
+    vitals[1].lacks_keys = false;
+    pass_ms(SESSION_MS);
+    expect_state(1, 3, IMPAIRMENT_NO_KEYS);
+    assert_false(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));
+    vitals[1].room = VITALS_ROOM_NONE;
+    pass_ms(2 * SESSION_MS);
+    expect_state(3, 2, IMPAIRMENT_NONE);
+    end(&t);
+}
+
 static void no_isr_falls_below_its_minimum(void **state)
 {
     (void)state;
@@ -422,6 +446,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_former_leader_stays_in_sync_until_it_knows_its_successor),
+        cmocka_unit_test(a_node_without_keys_leads_only_if_the_cluster_needs_it),
         cmocka_unit_test(no_isr_falls_below_its_minimum),
         cmocka_unit_test(slowness_leaves_two_replicas),
         cmocka_unit_test(a_slow_node_is_not_set_aside_beside_another_fault),

@@ -324,6 +324,47 @@ static void groups_are_taken_completely_or_the_token_is_refused(void **state)
                         "refused");
 }
 
+static void each_required_claim_needs_one_of_its_values(void **state)
+{
+    static const struct {
+        const char *required, *refusal;
+    } CASES[] = {
+        { "hd=a.com, ok = true,iat=0,r.g=y=1", NULL },
+        { "hd=b.com,ok=true,hd=a.com", NULL },
+        { "hd=a.com,ok=false", "claim ok does not match chronik.oauth.required.claims found=true" },
+        { "hd=a.co", "found=a.com" },
+        { "hd=a,sub=a.com", "found=a.com" },
+        { "r.g=y", "['x','y=1']" },
+        { "hd=a.com,tid=1", "found=(missing)" },
+    };
+    struct fixture *s = *state;
+    struct text token = sign_token(&s->arena, &s->signers[2], "{\"alg\":\"ES256\"}",
+                                   "{\"iat\":0,\"exp\":1800000000,\"sub\":\"a\",\"hd\":\"a.com\","
+                                   "\"ok\":true,\"r\":{\"g\":[\"x\",\"y=1\"]}}");
+    for (size_t i = 0; i < countof(CASES); i++) {
+        const struct jwt_rules rules = { .user_claim = "sub",
+                                         .required_claims = CASES[i].required };
+        struct buf why = { 0 };
+        struct jwt jwt;
+        if (CASES[i].refusal == NULL) {
+            taken(s, token, &rules, "a", 1800000000);
+            continue;
+        }
+        assert_int_equal(jwt_check(token, s->keys, &rules, NOW_S, &jwt, &why), JWT_BAD);
+        assert_non_null(memmem(why.data, why.len, CASES[i].refusal, strlen(CASES[i].refusal)));
+        buf_release(&why);
+    }
+}
+
+static void a_token_without_a_key_id_may_have_a_new_key(void **state)
+{
+    struct fixture *s = *state;
+    struct signer next = signer_new("ES256", "ES256");
+    refused(s, sign_token(&s->arena, &next, "{\"alg\":\"ES256\"}", GOOD_CLAIMS), JWT_KEY_UNKNOWN,
+            "signature");
+    EVP_PKEY_free(next.key);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -333,6 +374,8 @@ int main(void)
         cmocka_unit_test(signatures_that_are_wrong),
         cmocka_unit_test(no_character_can_be_changed),
         cmocka_unit_test(keys_that_cannot_be_used),
+        cmocka_unit_test(each_required_claim_needs_one_of_its_values),
+        cmocka_unit_test(a_token_without_a_key_id_may_have_a_new_key),
         cmocka_unit_test(messages_have_one_form),
         cmocka_unit_test(groups_are_taken_completely_or_the_token_is_refused),
     };

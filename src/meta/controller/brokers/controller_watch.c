@@ -10,12 +10,22 @@
 #include <chronik/base/backoff.h>
 #include <chronik/io/timer.h>
 
+static void watch_adopt_verdict(struct node_watch *w, const struct image_broker *b)
+{
+    w->is_keyless = b->impairment == IMPAIRMENT_NO_KEYS;
+    w->impairment = w->is_keyless ? IMPAIRMENT_NONE : (enum impairment)b->impairment;
+}
+
+static int8_t watch_verdict(const struct node_watch *w)
+{
+    return (int8_t)(w->is_keyless ? IMPAIRMENT_NO_KEYS : w->impairment);
+}
+
 static void watch_begin(struct node_watch *w, const struct image_broker *b)
 {
-    enum impairment impairment = (enum impairment)b->impairment;
+    watch_adopt_verdict(w, b);
     w->is_begun = true;
-    w->impairment = impairment;
-    w->suspicion_ms = impairment > IMPAIRMENT_FULL_DISK ? WATCH_PERSIST_MS : 0;
+    w->suspicion_ms = w->impairment > IMPAIRMENT_FULL_DISK ? WATCH_PERSIST_MS : 0;
     w->served_epoch = -1;
 }
 
@@ -164,14 +174,15 @@ static bool watch_delay_has_moved(struct controller *c, int32_t id)
     return false;
 }
 
-/* Returns true if every other broker serves, and can write. */
+/* Returns true if every other broker serves all clients, and can write. */
 static bool watch_others_are_well(const struct controller *c, int32_t id)
 {
     for (size_t i = 0; i < image_broker_count(c->image); i++) {
         int32_t other = image_broker_at(c->image, i)->id;
         const struct controller_node *node = controller_find_node(c, other);
-        if (other != id && (node == NULL || !broker_usable(c->image, other) ||
-                            !impairment_can_write(node->watch.impairment))) {
+        if (other != id &&
+            (node == NULL || !broker_usable(c->image, other) || node->watch.is_keyless ||
+             !impairment_can_write(node->watch.impairment))) {
             return false;
         }
     }
@@ -230,6 +241,50 @@ static void watch_judge(struct controller *c, uint64_t session_ns)
     free(nodes);
 }
 
+/* ---- OAuth keys -------------------------------------------------------------------------------*/
+
+bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns)
+{
+    bool has_any = false;
+    for (const struct controller_node *node = c->nodes; node < c->nodes + c->n_nodes; node++) {
+        const struct image_broker *b = image_broker(c->image, node->id);
+        if (b == NULL || b->fenced) {
+            continue;
+        }
+        if (!watch_is_recent(c, &node->watch, session_ns) || !node->watch.vitals.lacks_keys) {
+            return false;
+        }
+        has_any = true;
+    }
+    return has_any;
+}
+
+/* A node's first session is left to its first download, and to its first reports. */
+static bool watch_knows_keys(const struct controller *c, const struct node_watch *w,
+                             uint64_t session_ns)
+{
+    return w->serves_since_ns != 0 && c->now_ns >= w->serves_since_ns + session_ns &&
+           watch_is_recent(c, w, session_ns);
+}
+
+static void watch_judge_keys(struct controller *c, uint64_t session_ns)
+{
+    bool any_has_keys = false, any_is_impaired = false;
+    for (size_t i = 0; i < c->n_nodes; i++) {
+        const struct node_watch *w = &c->nodes[i].watch;
+        any_has_keys |= watch_knows_keys(c, w, session_ns) && !w->vitals.lacks_keys;
+        any_is_impaired |= w->serves_since_ns != 0 && w->impairment != IMPAIRMENT_NONE;
+    }
+    for (size_t i = 0; i < c->n_nodes; i++) {
+        struct node_watch *w = &c->nodes[i].watch;
+        if (any_is_impaired || watch_knows_keys(c, w, session_ns)) {
+            w->is_keyless = w->vitals.lacks_keys && any_has_keys && !any_is_impaired;
+        }
+    }
+}
+
+/* ---- the verdicts -----------------------------------------------------------------------------*/
+
 bool controller_watch(struct controller *c, uint64_t session_ns)
 {
     bool is_due = false, has_impaired = false;
@@ -245,7 +300,7 @@ bool controller_watch(struct controller *c, uint64_t session_ns)
         }
         c->balance.is_due |= watch_follow_outages(c, node, b);
         if (b->fenced) {
-            node->watch.impairment = (enum impairment)b->impairment;
+            watch_adopt_verdict(&node->watch, b);
             node->watch.full_since_ns = 0;
         }
         if (b->fenced && b->impairment == IMPAIRMENT_NONE && b->epoch != node->watch.served_epoch) {
@@ -255,9 +310,12 @@ bool controller_watch(struct controller *c, uint64_t session_ns)
     if (image_level(c->image) >= LEVEL_OF_IMPAIRMENTS) {
         watch_judge(c, session_ns);
     }
+    if (image_level(c->image) >= LEVEL_OF_MISSING_KEYS) {
+        watch_judge_keys(c, session_ns);
+    }
     for (size_t i = 0; i < c->n_nodes; i++) {
         const struct image_broker *b = image_broker(c->image, c->nodes[i].id);
-        is_due |= b != NULL && !b->fenced && b->impairment != (int8_t)c->nodes[i].watch.impairment;
+        is_due |= b != NULL && !b->fenced && b->impairment != watch_verdict(&c->nodes[i].watch);
         has_impaired |= b != NULL && !b->fenced && b->impairment != IMPAIRMENT_NONE;
     }
     /* Any change may have given an impaired broker a partition, or let a partition spare it. */
@@ -277,10 +335,9 @@ void controller_record_impairments(struct controller *c, struct decision *d)
         const struct image_broker *b = image_broker_at(c->image, i);
         const struct controller_node *node = controller_find_node(c, b->id);
         if (node != NULL && node->watch.is_begun && broker_usable(c->image, b->id) &&
-            node->watch.served_epoch == b->epoch &&
-            b->impairment != (int8_t)node->watch.impairment) {
+            node->watch.served_epoch == b->epoch && b->impairment != watch_verdict(&node->watch)) {
             const struct command_set_impairment command = {
-                .id = b->id, .epoch = b->epoch, .impairment = (int8_t)node->watch.impairment
+                .id = b->id, .epoch = b->epoch, .impairment = watch_verdict(&node->watch)
             };
             check(d->level >= LEVEL_OF_IMPAIRMENTS);
             decision_add(d, COMMAND_SET_IMPAIRMENT, -1, &command);

@@ -10,6 +10,9 @@
  * so it returns to the ISRs. It then gets no leaderships, and is not set aside as slow, until it
  * restarts or has not been slow for WATCH_EXCUSE_S. So nothing flaps with the load.
  *
+ * A node without OAuth keys is set aside if another node does not lack keys. The node still serves
+ * clients with passwords, so it is not set aside beside a node with any other impairment.
+ *
  * A node that returns from being fenced or set aside rejoins the ISRs at once. From its second such
  * return on, it is on *probation* first: it is not preferred as a leader for a time that doubles
  * with each relapse. The counts exist only in the controller's memory. */
@@ -35,7 +38,8 @@ struct node_watch {
     struct vitals vitals;
     uint64_t reported_ns;
     bool is_begun;
-    enum impairment impairment;  /* what the metadata should say */
+    enum impairment impairment;  /* what the metadata should say, unless `is_keyless` */
+    bool is_keyless;             /* the metadata should say IMPAIRMENT_NO_KEYS */
     uint32_t suspicion_ms;       /* up to WATCH_PERSIST_MS */
     uint64_t full_since_ns;      /* 0: it has room */
     int64_t served_epoch;        /* the broker epoch in which it last served; -1: none is known */
@@ -60,6 +64,9 @@ bool controller_watch(struct controller *c, uint64_t session_ns);
 
 /* Returns true if the node is still slow, but stays in the ISRs because it is saturated. */
 bool watch_holds_producers_back(const struct controller *c, const struct node_watch *w);
+
+/* Returns true if every unfenced node has lately reported that it lacks OAuth keys. */
+bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns);
 
 /* The duties: the first records impairments, and the second relieves impaired brokers. */
 void controller_record_impairments(struct controller *c, struct decision *d);

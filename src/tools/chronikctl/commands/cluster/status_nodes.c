@@ -93,13 +93,20 @@ void status_check_nodes(struct status *s)
                 advice_text(ADVICE_SEPARATE_ADDRESSES);
             unreachable++;
         } else if (node->error != 0) {
+            const char *cause = client_node_problem(s->ctl->admin.client, node->id, node->error);
             buf_printf(&s->what, "; unreachable from here: ");
             cluster_view_put_node(node, &s->what);
-            buf_printf(&s->what, ": %s", client_error_text(node->error));
+            buf_printf(&s->what, ": %s", cause != NULL ? cause : client_error_text(node->error));
             status_name_led(s, node->id);
             /* Without a controller, a node that has stopped is not fenced. */
-            status_find(s, s->view.controller < 0 ? PROBLEM_NODE_OFFLINE : PROBLEM_NODE_UNREACHABLE,
-                        node->id);
+            if (cause != NULL) {
+                status_find(s, PROBLEM_NODE_UNREACHABLE, node->id)->advice =
+                    advice_text(ADVICE_CORRECT_LISTENER);
+            } else {
+                status_find(
+                    s, s->view.controller < 0 ? PROBLEM_NODE_OFFLINE : PROBLEM_NODE_UNREACHABLE,
+                    node->id);
+            }
             unreachable++;
         }
     }

@@ -127,7 +127,7 @@ static bool queue_read_usage(struct ctl *ctl, struct queues *queues, int32_t nod
     }
     buf_release(&places);
     if (response == NULL && call->error != -EPROTONOSUPPORT) {
-        ctl_note(ctl, "node %d: only the lag is known: %s", node, client_error_text(call->error));
+        ctl_note(ctl, "node %d: only the lag is known: %s", node, client_call_error_text(call));
     }
     return call->error != -EPROTONOSUPPORT;
 }
