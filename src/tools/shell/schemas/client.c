@@ -159,10 +159,15 @@ static struct text schema_setting(struct schema_client *client, struct text sett
                                   const char *name, bool may_be_bare)
 {
     struct arena *arena = &client->admin.arena;
-    struct text value = profile_setting_in(client->shell, settings,
-                                           arena_printf(arena, "schema.registry.%s", name).data);
-    return value.len == 0 && may_be_bare ? profile_setting_in(client->shell, settings, name)
-                                         : value;
+    const char *prefixed = arena_printf(arena, "schema.registry.%s", name).data;
+    struct text why = TEXT_NULL, value = profile_lookup(client->shell, settings, prefixed, &why);
+    if (value.len == 0 && may_be_bare) {
+        value = profile_lookup(client->shell, settings, name, &why);
+    }
+    if (why.data != NULL) {
+        schema_fail(client, CTL_MISCONFIGURED, "%.*s", TEXT_ARG(why));
+    }
+    return value;
 }
 
 /* Returns the headers of a request, which has a login unless both texts are empty. */
@@ -287,6 +292,9 @@ static bool schema_start_http(struct schema_client *client, struct text settings
         own[i] = schema_setting(client, settings, tls_setting_name(i), inherited == NULL);
         values = own[i].len > 0 ? own : values;
     }
+    if (client->code == CTL_MISCONFIGURED) { /* a reference cannot be resolved */
+        return false;
+    }
     const struct tls *used = values == client->shell->trust ? client->shell->tls : NULL;
     if (!tls_read_pem(values, used, &client->admin.arena, &pem, &problem)) {
         schema_fail(client, CTL_MISCONFIGURED, "%s: %s", tls_setting_name(problem.setting),
@@ -320,7 +328,7 @@ bool schema_client_open(struct schema_client *client, struct shell *shell)
     schema_client_init(client, shell);
     struct text urls = schema_setting(client, shell->settings, "url", false);
     bool inherits_login = schema_inherits_always(client);
-    if (urls.len == 0) {
+    if (urls.len == 0 && client->code == CTL_OK) {
         urls = schema_discover(client);
         inherits_login |= text_starts_with(urls, "https:");
     }
