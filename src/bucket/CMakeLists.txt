@@ -16,6 +16,7 @@ chronik_layer(bucket
     s3.c
     s3_open.c
     s3_response.c
+    s3_rules.c
     sigv4.c
     url.c
     xml.c

@@ -333,6 +333,7 @@ struct bucket_status bucket_status(const struct bucket *bucket)
         .credentials = credentials_describe(&bucket->credentials),
         .region = bucket->region,
         .configured_region = bucket->api == &S3_API ? bucket->configured_region : "",
+        .knows_clock = bucket->knows_clock,
         .clock_offset_ms = bucket->clock_offset_ms,
         .now_ms = loop_wall_ms(bucket->loop),
         .expires_ns = bucket->credentials.expires_ns,

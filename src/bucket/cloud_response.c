@@ -155,6 +155,7 @@ enum bucket_verdict cloud_interpret(struct bucket_op *op, struct http_response *
     }
     int64_t date_ms = http_response_date(response);
     if (date_ms >= 0) {
+        bucket->knows_clock = true;
         bucket->clock_offset_ms = date_ms + 500 - loop_wall_ms(bucket->loop); /* whole seconds */
     }
     return response->status / 100 == 2 ? bucket->api->succeeded(op, response)

@@ -69,6 +69,7 @@ struct bucket {
     const struct cloud_api *api;
     struct http_client *http;
     struct credentials credentials;
+    bool knows_clock;
     int64_t clock_offset_ms;
     struct cloud_header headers[CLOUD_POLICY_HEADERS_MAX];
     bool demands_class; /* its policy denies writes without the configured storage class */
@@ -238,6 +239,10 @@ void s3_send(struct bucket_op *op);
 enum bucket_verdict s3_succeeded(struct bucket_op *op, struct http_response *response);
 enum bucket_verdict s3_refused(struct bucket_op *op, const struct http_response *response);
 bool s3_region_is_valid(struct text region);
+
+/* Fill in the rules of the result from the body of a response (s3_rules.c). */
+void s3_take_lifecycle(struct bucket_op *op, struct text body);
+void s3_take_versioning(struct bucket_op *op, struct text body);
 
 /* Returns true for a storage class whose objects cannot be read before they are restored. */
 static inline bool s3_is_archive_class(struct text name)

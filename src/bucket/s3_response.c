@@ -22,7 +22,8 @@ static void s3_take_list(struct bucket_op *op, struct text body)
                    cloud_take_entry(op, xml_find(entry, "Key"), xml_find(entry, "Size"));
     }
     op->result = (struct bucket_result){ .objects = op->listed, .n_objects = op->n_listed };
-    if (text_is(xml_find(list, "IsTruncated"), "true")) {
+    struct text more = text_trim(xml_find(list, "IsTruncated"));
+    if (more.len > 0 && !text_is(more, "false") && !text_is(more, "False") && !text_is(more, "0")) {
         op->result.token = cloud_take_token(op, xml_find(list, "NextContinuationToken"));
         is_valid = is_valid && op->result.token != NULL;
     }
@@ -30,27 +31,6 @@ static void s3_take_list(struct bucket_op *op, struct text body)
         bucket_op_fail(op, -EPROTO,
                        "the response is not the list that was requested: check that "
                        "the URL is that of the store's S3 API");
-    }
-}
-
-/* Rules with a tag count only if objects are written with tags. */
-static void s3_take_lifecycle(struct bucket_op *op, struct text body)
-{
-    struct bucket_rules *rules = &op->result.rules;
-    const char *ours = op->bucket->prefix;
-    for (struct text rule; (rule = xml_next(&body, "Rule")).data != NULL;) {
-        struct text prefix = xml_find(rule, "Prefix"), expiration = xml_find(rule, "Expiration");
-        bool overlaps =
-            prefix.len == 0 || memcmp(prefix.data, ours, min_u64(prefix.len, strlen(ours))) == 0;
-        if (!overlaps || !text_is(xml_find(rule, "Status"), "Enabled") ||
-            (xml_find(rule, "Tag").len > 0 && !op->bucket->writes_tags)) {
-            continue;
-        }
-        rules->expires |= xml_find(expiration, "Days").len + xml_find(expiration, "Date").len > 0;
-        rules->expires_versions |= xml_find(rule, "NoncurrentVersionExpiration").len > 0;
-        for (struct text move; (move = xml_next(&rule, "Transition")).data != NULL;) {
-            rules->archives |= s3_is_archive_class(xml_find(move, "StorageClass"));
-        }
     }
 }
 
@@ -62,7 +42,7 @@ enum bucket_verdict s3_succeeded(struct bucket_op *op, struct http_response *res
     } else if (op->kind == OP_LIFECYCLE) {
         s3_take_lifecycle(op, body);
     } else if (op->kind == OP_VERSIONING) {
-        op->result.rules.keeps_versions = text_is(xml_find(body, "Status"), "Enabled");
+        s3_take_versioning(op, body);
     } else {
         return cloud_take_object(op, response);
     }

@@ -42,6 +42,24 @@ struct text xml_next(struct text *rest, const char *name)
     return content;
 }
 
+bool xml_has_only(struct text xml, const char *const *names)
+{
+    for (text_cut(&xml, '<'); xml.len > 0;) {
+        struct text tag = text_cut(&xml, '<');
+        size_t len = 0, i = 0;
+        while (len < tag.len && strchr("/> \t\r\n", tag.data[len]) == NULL) {
+            len++;
+        }
+        while (names[i] != NULL && !text_is(text_part(tag.data, len), names[i])) {
+            i++;
+        }
+        if (names[i] == NULL && !text_starts_with(tag, "/")) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Returns the character that "&name;" stands for, or 0. */
 static char xml_reference(struct text name)
 {

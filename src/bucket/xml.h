@@ -15,6 +15,9 @@ static inline struct text xml_find(struct text xml, const char *name)
     return xml_next(&xml, name);
 }
 
+/* Returns true if every element, at any depth, has one of the names, which end with NULL. */
+bool xml_has_only(struct text xml, const char *const *names);
+
 /* Returns the content with its character references replaced, as a string in the arena. A reference
  * that is unknown, or stands for no ASCII character, stays as it is. */
 const char *xml_unescape(struct text content, struct arena *arena);

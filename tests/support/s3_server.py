@@ -280,5 +280,6 @@ class S3Server:
             raise Refusal(404, "NoSuchLifecycleConfiguration")
         if request.kind in ("LIFECYCLE", "VERSIONING"):
             text = self.lifecycle if request.kind == "LIFECYCLE" else self.versioning
-            return 200, ("<Configuration>%s</Configuration>" % text).encode()
+            root = request.kind.title() + "Configuration"
+            return 200, ("<%s>%s</%s>" % (root, text, root)).encode()
         return {"PUT": self.put, "GET": self.get, "LIST": self.list}[request.kind](request)

@@ -61,6 +61,7 @@ struct bucket_rules {
     bool expires;          /* a lifecycle rule deletes them */
     bool archives;         /* a lifecycle rule moves them to where they cannot be read */
     bool expires_versions; /* a lifecycle rule deletes noncurrent versions */
+    bool has_unknown;      /* a lifecycle rule is not understood */
     bool keeps_versions;   /* versioning is enabled */
 };
 
@@ -158,6 +159,7 @@ struct bucket_status {
     int64_t now_ms;                /* this machine's clock */
     uint64_t expires_ns;           /* of temporary credentials, by loop_now_ns(); else 0 */
     int64_t sas_expiry_ms; /* Unix time; 0 without a shared access signature that states it */
+    bool knows_clock;      /* a response had a valid date */
     bool is_exposed;       /* see bucket_url_is_exposed() */
 };
 

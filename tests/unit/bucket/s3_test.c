@@ -106,8 +106,12 @@ static void only_rules_that_reach_the_prefix_count(void **state)
     open_url(NULL);
     for (size_t i = 0; i < countof(CASES); i++) {
         bucket_get_lifecycle(f.bucket, &f.out.req, outcome_done);
-        respond(200, "", CASES[i].xml);
+        char *xml =
+            mem_sprintf("<LifecycleConfiguration>%s</LifecycleConfiguration>", CASES[i].xml);
+        respond(200, "", xml);
+        free(xml);
         assert_int_equal(outcome_wait(&f.out), 0);
+        assert_false(f.out.rules.has_unknown);
         assert_int_equal(f.out.rules.expires, CASES[i].expires);
         assert_int_equal(f.out.rules.archives, CASES[i].archives);
     }

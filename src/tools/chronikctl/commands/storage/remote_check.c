@@ -113,7 +113,7 @@ static void trial_read_unsigned(struct trial *trial)
     if (error == 0) {
         trial_row(trial, "privacy", "note",
                   "objects can be read without credentials: make the bucket private");
-    } else if (error == -EAGAIN) {
+    } else if (error != -EACCES && error != -ENOENT && error != -ENXIO) {
         trial_row(trial, "privacy", "note", "unknown: %s", trial->result.message);
     } else {
         trial_row(trial, "privacy", "ok", "a read without credentials is refused");
@@ -196,6 +196,10 @@ static void trial_rules(struct trial *trial)
         trial_row(trial, "lifecycle", "note", "a rule %s: exclude the prefix from it",
                   rules.expires ? "deletes objects by their age"
                                 : "moves objects to an archive class, where reads fail");
+    } else if (rules.has_unknown) {
+        trial_row(trial, "lifecycle", "note",
+                  "unknown: a rule or a storage class is not understood: check with the store's "
+                  "own tools that no rule deletes or archives objects under the prefix");
     } else {
         trial_row(trial, "lifecycle", "ok", "no rule deletes or archives objects");
     }
@@ -205,7 +209,7 @@ static void trial_rules(struct trial *trial)
     } else if (trial->result.rules.keeps_versions && !rules.expires_versions) {
         trial_row(trial, "versioning", "note",
                   "deleted objects are kept and billed: add a rule that expires noncurrent "
-                  "versions");
+                  "versions of all objects under the prefix");
     } else {
         trial_row(trial, "versioning", "ok", "deleted objects are not kept for ever");
     }
@@ -235,7 +239,9 @@ static void trial_connection(struct trial *trial)
     } else if (status.region[0] != '\0') {
         trial_row(trial, "region", "ok", "%s", status.region);
     }
-    if (llabs(status.clock_offset_ms) > BUCKET_CLOCK_SLACK_MS) {
+    if (!status.knows_clock) {
+        trial_row(trial, "clock", "note", "unknown: the store's responses have no valid date");
+    } else if (llabs(status.clock_offset_ms) > BUCKET_CLOCK_SLACK_MS) {
         trial_row(trial, "clock", "note", "this machine is %lld s %s the store: set its clock",
                   llabs(status.clock_offset_ms) / 1000,
                   status.clock_offset_ms > 0 ? "behind" : "ahead of");
