@@ -60,5 +60,6 @@ chronik_layer(io
     tls/tls_rules.c
     tls/tls_handshake.c
     tls/tls_ticket.c
+    tls/tls_verify.c
   USES chronik_base
   LIBRARIES PkgConfig::UV PkgConfig::URING PkgConfig::PCRE PkgConfig::SSL)

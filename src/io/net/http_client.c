@@ -8,7 +8,7 @@
  * end. Each transfer has a limit in bytes and in time. */
 #include <chronik/io/http_client.h>
 
-#include "internal.h"
+#include "io/tls/internal.h"
 #include "proxy_gate.h"
 
 #define CURL_DISABLE_TYPECHECK
@@ -237,7 +237,8 @@ static void http_transfer_end(struct http_transfer *transfer, CURLcode code)
     const struct libcurl *curl = &client->curl;
     struct http_response *response = &transfer->response;
     const struct forward_route *route = transfer->route;
-    long status = 0, tunnel_status = 0;
+    long status = 0, tunnel_status = 0, verified = 0;
+    curl->easy_getinfo(transfer->easy, CURLINFO_SSL_VERIFYRESULT, &verified);
     curl->easy_getinfo(transfer->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
     curl->easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &status);
     curl->multi_remove_handle(client->multi, transfer->easy);
@@ -261,9 +262,11 @@ static void http_transfer_end(struct http_transfer *transfer, CURLcode code)
     } else if (code != CURLE_OK) {
         bool is_trust = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
         response->error = is_trust ? -EKEYREJECTED : -ECONNRESET;
+        const char *remedy = is_trust ? tls_verify_remedy(verified) : NULL;
         size_t len = strlen(response->problem);
-        snprintf(response->problem + len, sizeof response->problem - len, "%s%s",
-                 len == 0 ? curl->easy_strerror(code) : "", route->note);
+        snprintf(response->problem + len, sizeof response->problem - len, "%s%s%s%s",
+                 len == 0 ? curl->easy_strerror(code) : "", route->note, remedy != NULL ? "; " : "",
+                 remedy != NULL ? remedy : "");
     }
     uv_mutex_lock(&client->lock);
     list_push_back(&client->finished, &transfer->link);

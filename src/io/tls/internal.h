@@ -39,6 +39,7 @@ struct tls {
     uint32_t refs;
     enum lane lane;                   /* where its handshakes run */
     bool anonymous;                   /* certificates are not verified */
+    bool accepts_any_host;            /* client side: only the chain is verified */
     struct ticket_key ticket_keys[2]; /* the current and the previous key */
 };
 
@@ -63,6 +64,14 @@ bool tls_read_keystore(const struct text values[TLS_SETTINGS], struct tls_store 
 bool tls_read_truststore(const struct text values[TLS_SETTINGS], struct tls_store *ret_store,
                          struct tls_problem *problem);
 void tls_store_release(struct tls_store *store);
+
+/* ---- verification (tls_verify.c) --------------------------------------------------------------*/
+
+/* Makes handshakes verify the peer. `mode` has further flags of SSL_CTX_set_verify(). */
+void tls_verify_peers(SSL_CTX *ctx, int mode);
+
+/* Returns the remedy for one of OpenSSL's X509_V_ERR codes, or NULL. */
+const char *tls_verify_remedy(long error);
 
 /* ---- client identities (tls_name.c, tls_rules.c) ----------------------------------------------*/
 
@@ -153,7 +162,7 @@ void tls_ended(struct stream *stream);
 void tls_link_free(struct tls_link *link);
 
 /* Returns a message for OpenSSL's last error on this thread. The caller frees it. */
-char *tls_explain(const SSL *ssl);
+char *tls_explain(void);
 
 /* ---- the handshake (tls_handshake.c) ----------------------------------------------------------*/
 

@@ -224,8 +224,7 @@ static bool set_client_auth(SSL_CTX *ctx, const struct text values[TLS_SETTINGS]
         return word.len == 0 || text_is(word, "none") ||
                tls_refuse(problem, TLS_CLIENT_AUTH, "it must be none, requested or required");
     }
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
-                       NULL);
+    tls_verify_peers(ctx, required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0);
     return set_trust(ctx, values, &some, problem) &&
            (some || tls_refuse(problem, TLS_CLIENT_AUTH,
                                "set ssl.truststore.location to the certificates that clients' "
@@ -253,7 +252,8 @@ struct tls *tls_new(const SSL_METHOD *method, const struct text values[TLS_SETTI
     SSL_CTX_set_session_id_context(ctx, CONTEXT, sizeof CONTEXT - 1);
     SSL_CTX_set_timeout(ctx, TICKET_S);
     SSL_CTX_set_num_tickets(ctx, 1);
-    check(SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384") == 1);
+    /* In TLS 1.2 this list also limits the curves of certificates. */
+    check(SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1);
     if (set_protocols(ctx, values[TLS_PROTOCOLS], problem) &&
         set_suites(ctx, values[TLS_CIPHER_SUITES], problem)) {
         return tls;
@@ -298,17 +298,6 @@ static void tls_trust_system(SSL_CTX *ctx)
     ERR_clear_error();
 }
 
-/* Verifies the certificate chain, but accepts any host name. */
-static int tls_verify_any_name(int ok, X509_STORE_CTX *store)
-{
-    int error = X509_STORE_CTX_get_error(store);
-    if (error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH) {
-        X509_STORE_CTX_set_error(store, X509_V_OK);
-        return 1;
-    }
-    return ok;
-}
-
 struct tls *tls_client(const struct text values[TLS_SETTINGS], struct tls_problem *ret_problem)
 {
     struct tls *tls = tls_new(TLS_client_method(), values, ret_problem);
@@ -326,8 +315,9 @@ struct tls *tls_client(const struct text values[TLS_SETTINGS], struct tls_proble
         tls_trust_system(tls->ctx);
     }
     struct text algorithm = values[TLS_ENDPOINT_ALGORITHM];
-    bool any_name = algorithm.data != NULL && (algorithm.len == 0 || text_is(algorithm, "none"));
-    SSL_CTX_set_verify(tls->ctx, SSL_VERIFY_PEER, any_name ? tls_verify_any_name : NULL);
+    tls->accepts_any_host =
+        algorithm.data != NULL && (algorithm.len == 0 || text_is(algorithm, "none"));
+    tls_verify_peers(tls->ctx, 0);
     return tls;
 }
 

@@ -43,28 +43,21 @@ static const struct {
     { SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED, "it says that our certificate has expired: renew it" },
     { SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE,
       "it shows no certificate, which ssl.client.auth=required asks for: set ssl.keystore.location "
-      "there" },
+      "there; Java shows only a certificate whose chain leads to our truststore" },
+    { SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED,
+      "it demands a client certificate: set ssl.keystore.location" },
+    { SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE,
+      "it does not accept our certificate for this purpose: check the key usage, and the extended "
+      "key usage" },
+    { SSL_R_WRONG_CURVE, "its key is on an unsupported curve: use P-256, P-384 or P-521" },
     { SSL_R_UNSUPPORTED_PROTOCOL, "it speaks no version of TLS that ssl.enabled.protocols names" },
     { SSL_R_NO_SHARED_CIPHER, "no cipher suite is known to both: compare ssl.cipher.suites" },
 };
 
-char *tls_explain(const SSL *ssl)
+char *tls_explain(void)
 {
     unsigned long error = ERR_peek_error();
-    long verified = SSL_get_verify_result(ssl);
     int reason = ERR_GET_REASON(error);
-    if (ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_CERTIFICATE_VERIFY_FAILED &&
-        verified != X509_V_OK) {
-        X509_STORE *trusted = SSL_CTX_get_cert_store(SSL_get_SSL_CTX(ssl));
-        if (sk_X509_OBJECT_num(X509_STORE_get0_objects(trusted)) == 0) {
-            return mem_sprintf("its certificate is refused: %s; no certificate authority is known "
-                               "on this machine: install ca-certificates, or set "
-                               "ssl.truststore.location",
-                               X509_verify_cert_error_string(verified));
-        }
-        return mem_sprintf("its certificate is refused: %s",
-                           X509_verify_cert_error_string(verified));
-    }
     for (size_t i = 0; i < countof(HANDSHAKE_REASONS); i++) {
         if (reason == HANDSHAKE_REASONS[i].reason) {
             return mem_strdup(HANDSHAKE_REASONS[i].text);
@@ -130,8 +123,8 @@ static void tls_handshake_step(struct work *work)
     handshake->outcome = error == SSL_ERROR_NONE        ? HANDSHAKE_OPEN
                          : error == SSL_ERROR_WANT_READ ? HANDSHAKE_MORE
                                                         : HANDSHAKE_FAILED;
-    if (handshake->outcome == HANDSHAKE_FAILED) {
-        handshake->problem = tls_explain(link->ssl);
+    if (handshake->outcome == HANDSHAKE_FAILED && handshake->problem == NULL) {
+        handshake->problem = tls_explain();
     } else if (handshake->outcome == HANDSHAKE_OPEN && !tls_handshake_identify(handshake)) {
         handshake->outcome = HANDSHAKE_FAILED;
     }

@@ -124,7 +124,7 @@ int tls_decrypt(struct tls_link *link, uint8_t *room, size_t room_len, size_t *r
     if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ) {
         return link_note_problem(link, link->early_key_updates > EARLY_KEY_UPDATES_MAX
                                            ? mem_strdup("it sends too many key updates")
-                                           : tls_explain(link->ssl));
+                                           : tls_explain());
     }
     /* OpenSSL answers some messages itself. A peer that sends them without end, and reads no
      * answers, must not exhaust our memory. */
@@ -271,7 +271,7 @@ bool tls_next_output(struct tls_link *link, struct gather *plain, struct buf *sc
     } else if (link_encrypt(link, plain, scratch)) {
         *ret_cipher = buf_bytes(scratch);
     } else {
-        link_note_problem(link, tls_explain(link->ssl));
+        link_note_problem(link, tls_explain());
         return false;
     }
     return true;
@@ -351,10 +351,14 @@ static void link_attach(struct stream *stream, struct tls *tls, const char *host
     }
     if (link->dials && !tls->anonymous &&
         X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(link->ssl), host) != 1) {
-        check(SSL_set1_host(link->ssl, host) == 1);
+        size_t len = strlen(host); /* certificates and SNI have names without the final dot */
+        char *name = text_dup(text_part(host, len - (len > 1 && host[len - 1] == '.')));
+        check(SSL_set1_host(link->ssl, host) == 1 &&
+              X509_VERIFY_PARAM_add1_host(SSL_get0_param(link->ssl), name, 0) == 1);
         /* The server may have several certificates (SNI). A name that is empty or too long for SNI
          * is no DNS name either, so the connection fails by itself. */
-        (void)SSL_set_tlsext_host_name(link->ssl, host);
+        (void)SSL_set_tlsext_host_name(link->ssl, name);
+        free(name);
     }
     stream->tls = link;
 }
