@@ -161,10 +161,10 @@ const struct forward_proxy *forward_proxy_read(const struct forward_proxy_source
             proxy->routes[scheme].note = forward_note_ignored(source, scheme, arena);
         } else if (!forward_parse_url(url, arena, &proxy->routes[scheme])) {
             *ret_why = arena_printf(arena,
-                                    "%s must be %shttp://[USER:PASSWORD@]HOST:PORT; such a proxy "
+                                    "%s must be%s http://[USER:PASSWORD@]HOST:PORT; such a proxy "
                                     "carries https:// requests too",
                                     variable != NULL ? variable : "the value",
-                                    variable != NULL ? "" : "environment or ")
+                                    variable != NULL ? "" : " environment or")
                            .data;
             return NULL;
         }
