@@ -51,7 +51,8 @@ static void bearer_log_unverified(struct auth_attempt *attempt)
 bool auth_expect_bearer(struct auth_attempt *attempt)
 {
     const struct issuer_status status = issuer_status(attempt->rules->issuer);
-    if (status.has_keys || status.problem == NULL) {
+    /* A starting node has no metadata for the log, and lets the token wait. */
+    if (status.has_keys || status.problem == NULL || !attempt->api->ready) {
         return true;
     }
     issuer_report_unknown_key(attempt->rules->issuer);
