@@ -45,6 +45,11 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
 void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
                 const struct iovec *iov, unsigned n, uint64_t at, disk_done *done);
 
+/* Like disk_write(), but a thread of the pool calls `fill` first, unless `fill` is NULL. */
+void disk_fill_and_write(struct loop *loop, struct disk_request *req, struct file *file,
+                         const struct iovec *iov, unsigned n, uint64_t at, disk_fill *fill,
+                         disk_done *done);
+
 /* Writes one piece into the page cache, and waits until the disk has taken all dirty pages of the
  * file. Only a later sync makes them durable. A failed write-back gives -EIO whatever its cause,
  * and is reported to the next sync as well. `fill` may be NULL. */

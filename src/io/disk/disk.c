@@ -197,8 +197,16 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
 void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
                 const struct iovec *iov, unsigned n, uint64_t at, disk_done *done)
 {
+    disk_fill_and_write(loop, req, file, iov, n, at, NULL, done);
+}
+
+void disk_fill_and_write(struct loop *loop, struct disk_request *req, struct file *file,
+                         const struct iovec *iov, unsigned n, uint64_t at, disk_fill *fill,
+                         disk_done *done)
+{
     struct disk_op *op = disk_new_op(DISK_WRITE, req, done);
     op->file = file;
+    op->fill = fill;
     check_aligned(file, iov, n, at);
     transfer_start(&op->transfer, iov, n, at);
     disk_start(loop, op);

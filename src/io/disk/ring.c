@@ -189,7 +189,8 @@ static unsigned ring_share(const struct loop *loop)
 
 bool ring_start(struct ring *ring, struct disk_op *op)
 {
-    if ((ring->kinds & (UINT32_C(1) << op->kind)) == 0 || op->past_cache || op->through) {
+    bool needs_thread = op->past_cache || op->through || op->fill != NULL;
+    if ((ring->kinds & (UINT32_C(1) << op->kind)) == 0 || needs_thread) {
         return false;
     }
     struct work *work = &op->work;

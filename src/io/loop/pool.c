@@ -22,6 +22,8 @@ static const unsigned CAPS[LANES] = {
 /* Threads that no other lane takes. A journal that hangs holds one for each write in flight. */
 enum { DURABLE_THREADS = 2, DURABLE_THREADS_PER_DISK = 8 };
 
+enum { THREADS_MAX = 1024 }; /* libuv ignores a larger size */
+
 /* ---- disks ------------------------------------------------------------------------------------*/
 
 void loop_reserve_threads(struct loop *loop, char *const *dirs, unsigned n_dirs,
@@ -45,6 +47,11 @@ void loop_reserve_threads(struct loop *loop, char *const *dirs, unsigned n_dirs,
         bool is_shared = lane == LANE_JOB || lane == LANE_DISK;
         pool->caps[lane] = CAPS[lane] * (is_shared ? pool->n_disks + 1 : 1);
         threads += lane != LANE_DURABLE ? pool->caps[lane] : 0;
+    }
+    /* With dozens of disks, each disk gets fewer threads, so that the other lanes keep theirs. */
+    while (threads > THREADS_MAX && pool->caps[LANE_DISK] > pool->n_disks + 1) {
+        pool->caps[LANE_DISK] -= pool->n_disks + 1;
+        threads -= pool->n_disks + 1;
     }
     char text[12];
     snprintf(text, sizeof text, "%u", threads);
@@ -166,7 +173,8 @@ void pool_start_with_priority(struct loop *loop, struct work *work, enum lane la
     work->lane = lane;
     work->run = run;
     work->done = done;
-    if (work->disk == NULL || lane_share_admit(pool_share_of(work), CAPS[lane], work)) {
+    unsigned disk_cap = loop->pool.caps[lane] / (loop->pool.n_disks + 1);
+    if (work->disk == NULL || lane_share_admit(pool_share_of(work), disk_cap, work)) {
         pool_enqueue(work, priority);
         pool_dispatch(loop, lane);
     }

@@ -32,8 +32,6 @@ struct group {
     /* while in flight */
     struct journal *journal;
     const struct journal_chunk *chunk;
-    uint64_t at; /* in that chunk */
-    struct job seal;
     struct disk_request write;
     struct iovec *iov;
     size_t cap_iov;

@@ -1,7 +1,7 @@
 /* Sealing a group: its header gets the hash of the records, and the CRC of all that follows it.
  *
- * A closed group does not change, and only its seal writes to its header. So a network thread can
- * seal the group while the loop serves readers from the same slabs. */
+ * A closed group does not change, and only its seal writes to its header. So the writing thread
+ * can seal the group while the loop serves readers from the same slabs. */
 #include "internal.h"
 
 #include <chronik/base/crc32c.h>

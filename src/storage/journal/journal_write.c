@@ -2,10 +2,9 @@
  *
  * The happy path, once a turn: while the depth allows, journal_submit() takes the oldest closed
  * group (the open one is closed for it), seals it and starts one durable write at the end of the
- * current chunk. A busy loop has a large group sealed on a network thread, and the group is in
- * flight meanwhile. Writes may start and return in any order. When a group and all before it are
- * written, its marks are reported, and journal_submit() is deferred again for what was collected
- * since.
+ * current chunk. A busy loop leaves the seal of a large group to the writing thread. Writes may
+ * start and return in any order. When a group and all before it are written, its marks are
+ * reported, and journal_submit() is deferred again for what was collected since.
  *
  * What can go wrong: the group does not fit into the chunk (the next chunk is begun, once all
  * groups in flight are durable; its header is durable before its first group); no chunk is ready
@@ -103,28 +102,9 @@ static void journal_wrote(struct disk_request *req, int64_t result)
     journal_notify_idle(j);
 }
 
-static void group_start_write(struct group *group)
+static void group_fill(struct disk_request *req)
 {
-    struct journal *j = group->journal;
-    check(group->chunk == current_chunk(j)); /* rule 22 */
-    group->began_ns = loop_clock_ns(j->loop);
-    disk_write(j->loop, &group->write, group->chunk->file, group->iov, (unsigned)group->n_pieces,
-               group->at, journal_wrote);
-}
-
-static void group_seal_run(struct job *job)
-{
-    group_seal(container_of(job, struct group, seal));
-}
-
-static void group_seal_done(struct job *job)
-{
-    struct group *group = container_of(job, struct group, seal);
-    if (group->journal->failed) {
-        journal_wrote(&group->write, -ECANCELED);
-    } else {
-        group_start_write(group);
-    }
+    group_seal(container_of(req, struct group, write));
 }
 
 static void journal_write_group(struct journal *j, struct group *group, uint64_t bytes)
@@ -132,7 +112,6 @@ static void journal_write_group(struct journal *j, struct group *group, uint64_t
     struct journal_chunk *chunk = current_chunk(j);
 
     group->chunk = chunk;
-    group->at = j->at;
     group->journal = j;
     group->written = false;
     group->pending = j->n_in_flight++;
@@ -147,12 +126,14 @@ static void journal_write_group(struct journal *j, struct group *group, uint64_t
     j->stats.groups++;
     j->stats.bytes += bytes;
     j->stats.records += group->n_records;
+    unsigned n = (unsigned)group->n_pieces;
+    group->began_ns = loop_clock_ns(j->loop);
     if (offload_is_due(j->loop, NULL, group->len)) {
-        group->began_ns = loop_clock_ns(j->loop);
-        offload_start(j->loop, &group->seal, group_seal_run, group_seal_done);
+        disk_fill_and_write(j->loop, &group->write, chunk->file, group->iov, n, j->at, group_fill,
+                            journal_wrote);
     } else {
         group_seal(group);
-        group_start_write(group);
+        disk_write(j->loop, &group->write, chunk->file, group->iov, n, j->at, journal_wrote);
     }
     j->at += bytes;
     if (j->at > chunk->bytes / 4 * 3) {

@@ -128,6 +128,13 @@ def backlog(bench, readers=4):
     return per_trip(bench, line["mb_s"])
 
 
+def backlog_alone(bench):
+    """The kernel's read-ahead can give a lone reader several MiB in a trip."""
+    node = one_node(bench, stretched(bench), 4 * bench.o.ms / bench.o.delay_ms, 1)
+    return per_trip(bench, bench.load(node, "fetch", topic="bulk", ids=0, ms=bench.o.ms // 2,
+                                      warmup_ms=bench.o.ms // 4)["mb_s"])
+
+
 def cloud(bench, partitions=PARTITIONS):
     node = one_node(bench, SLOW_CLOUD, partitions=partitions)
     line, small = beside_small(bench, node, partial(bulk, bench, node, partitions=partitions))
@@ -263,6 +270,8 @@ SUITE = Suite(__doc__, {
                          partial(write, kib=15), trips()),
     "backlog": Workload("four consumers read a backlog, beside small records", backlog,
                         trips(at_least(2000))),
+    "backlog-alone": Workload("one consumer reads a backlog from an idle node", backlog_alone,
+                              trips()),
     "catch-up": Workload("a node catches up from two leaders", catch_up, trips(at_least(1200))),
     "cloud": Workload("small records beside bulk to 24 partitions, on the cloud volume", cloud,
                       [("mb_s", at_least(110)), ("p50_us", at_most(3.5)), "p99_us"]),

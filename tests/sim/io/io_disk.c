@@ -343,7 +343,14 @@ static void plan_write(struct loop *loop, struct disk_request *req, struct file 
 void disk_write(struct loop *loop, struct disk_request *req, struct file *file,
                 const struct iovec *iov, unsigned n, uint64_t at, disk_done *done)
 {
-    plan_write(loop, req, file, iov, n, at, NULL, done);
+    disk_fill_and_write(loop, req, file, iov, n, at, NULL, done);
+}
+
+void disk_fill_and_write(struct loop *loop, struct disk_request *req, struct file *file,
+                         const struct iovec *iov, unsigned n, uint64_t at, disk_fill *fill,
+                         disk_done *done)
+{
+    plan_write(loop, req, file, iov, n, at, fill, done);
     start(req->op);
 }
 

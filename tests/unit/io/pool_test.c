@@ -94,6 +94,25 @@ static void a_path_is_on_the_disk_of_its_directory(void **state)
     loop_free(loop);
 }
 
+static void the_lanes_of_sixty_disks_fit_into_the_largest_pool(void **state)
+{
+    enum { DISKS = 60, JOURNAL_WRITES = 8, LIBUV_THREADS_MAX = 1024 };
+    char dir[] = "/disk", *dirs[DISKS];
+    struct loop *loop = new_loop();
+    (void)state;
+    for (size_t i = 0; i < DISKS; i++) {
+        dirs[i] = dir;
+    }
+    loop_reserve_threads(loop, dirs, DISKS, OFFLOAD_THREADS_MAX);
+    offload_configure(loop, OFFLOAD_THREADS_MAX, false);
+    unsigned threads = DISKS * JOURNAL_WRITES;
+    for (unsigned lane = 0; lane < LANES; lane++) {
+        threads += lane != LANE_DURABLE ? loop->pool.caps[lane] : 0;
+    }
+    assert_in_range(threads, LIBUV_THREADS_MAX - DISKS, LIBUV_THREADS_MAX);
+    loop_free(loop);
+}
+
 int main(void)
 {
     static enum loop_backend threads = LOOP_THREADS, any = LOOP_AUTO;
@@ -101,6 +120,7 @@ int main(void)
         cmocka_unit_test_prestate(a_disk_that_hangs_holds_up_nothing_else, &threads),
         cmocka_unit_test_prestate(a_disk_that_hangs_holds_up_nothing_else, &any),
         cmocka_unit_test(a_path_is_on_the_disk_of_its_directory),
+        cmocka_unit_test(the_lanes_of_sixty_disks_fit_into_the_largest_pool),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

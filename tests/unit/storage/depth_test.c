@@ -249,31 +249,21 @@ static void a_checkpoint_waits_for_every_group_before_it(void **state)
 
 /* ---- sealing on a thread ----------------------------------------------------------------------*/
 
-static struct job *held_seal;
+static disk_fill *held_seal;
 
-__typeof__(offload_start) __real_offload_start, __wrap_offload_start;
+__typeof__(disk_fill_and_write) __real_disk_fill_and_write, __wrap_disk_fill_and_write;
 
-void __wrap_offload_start(struct loop *loop, struct job *job, void (*run)(struct job *job),
-                          void (*done)(struct job *job))
+void __wrap_disk_fill_and_write(struct loop *loop, struct disk_request *req, struct file *file,
+                                const struct iovec *iov, unsigned n, uint64_t at, disk_fill *fill,
+                                disk_done *done)
 {
     if (holding) {
-        assert_null(held_seal);
-        held_seal = job;
-        job->run = run;
-        job->done = done;
+        assert_true(held_seal == NULL && n_held < HELD_MAX);
+        held_seal = fill;
+        held[n_held++] = (struct held_write){ req, file, iov, n, at, done };
     } else {
-        __real_offload_start(loop, job, run, done);
+        __real_disk_fill_and_write(loop, req, file, iov, n, at, fill, done);
     }
-}
-
-static bool seal_has_ended(struct fixture *fx)
-{
-    return n_held > 1 || !journal_is_writing(fx->store->journal);
-}
-
-static void start_held_seal(struct fixture *fx)
-{
-    __real_offload_start(fx->loop, held_seal, held_seal->run, held_seal->done);
 }
 
 /* A large group waits for its thread, and a small group after it is being written. */
@@ -287,22 +277,19 @@ static struct fixture *begin_with_a_seal(void **state)
     begin(state, 0);
     append_in_a_turn(fx, OFFLOAD_BYTES_MIN / RECORDS);
     assert_non_null(held_seal);
-    assert_int_equal(n_held, 0);
     append_in_a_turn(fx, 30);
-    assert_int_equal(n_held, 1);
+    assert_int_equal(n_held, 2);
     return fx;
 }
 
 static void a_group_that_is_sealed_on_a_thread_keeps_its_place(void **state)
 {
     struct fixture *fx = begin_with_a_seal(state);
-    complete(0);
-    assert_int_equal(log_durable_end(fx->log), RECORDS);
-    start_held_seal(fx);
-    fixture_run(fx, seal_has_ended);
-    assert_int_equal(n_held, 2);
-    assert_true(held[1].at < held[0].at);
     complete(1);
+    assert_int_equal(log_durable_end(fx->log), RECORDS);
+    assert_true(held[0].at < held[1].at);
+    held_seal(held[0].req);
+    complete(0);
     assert_int_equal(log_durable_end(fx->log), 3 * RECORDS);
     restart(fx);
     assert_false(store_recovery(fx->store)->damaged);
@@ -310,17 +297,17 @@ static void a_group_that_is_sealed_on_a_thread_keeps_its_place(void **state)
     fixture_crash(fx);
 }
 
-static void a_failed_journal_does_not_write_a_sealed_group(void **state)
+static void a_failed_journal_does_not_report_a_group_that_is_sealed_later(void **state)
 {
     struct fixture *fx = begin_with_a_seal(state);
-    fail_write(0);
+    fail_write(1);
     assert_true(journal_is_writing(fx->store->journal));
-    start_held_seal(fx);
-    fixture_run(fx, seal_has_ended);
-    assert_int_equal(n_held, 1);
+    held_seal(held[0].req);
+    complete(0);
+    assert_false(journal_is_writing(fx->store->journal));
     assert_int_equal(log_durable_end(fx->log), RECORDS);
     restart(fx);
-    fixture_expect(fx, fx->log, 0, 0, RECORDS);
+    fixture_expect(fx, fx->log, 0, 0, 2 * RECORDS);
     fixture_crash(fx);
 }
 
@@ -380,7 +367,7 @@ int main(void)
         WITH_STORE(a_chunk_is_begun_when_all_groups_are_durable),
         WITH_STORE(a_checkpoint_waits_for_every_group_before_it),
         WITH_STORE(a_group_that_is_sealed_on_a_thread_keeps_its_place),
-        WITH_STORE(a_failed_journal_does_not_write_a_sealed_group),
+        WITH_STORE(a_failed_journal_does_not_report_a_group_that_is_sealed_later),
         cmocka_unit_test(the_depth_follows_the_disk),
         cmocka_unit_test(two_lucky_trials_do_not_raise_the_depth),
     };
