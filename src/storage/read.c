@@ -148,11 +148,12 @@ static struct bytes piece_of(const struct tail *tail, const struct tail_range *r
 }
 
 /* Returns the length below which pieces are copied. A reference keeps a whole slab alive, and short
- * responses do not wait for memory. So they are copied once slow readers hold many slabs. */
+ * responses do not wait for memory. So they are copied once slow readers hold many evicted
+ * slabs. */
 static size_t read_copy_below(const struct store *store, const struct tail_range *range)
 {
-    bool is_tight = range->bytes < COPY_READ && store_held(store) > store->slabs.budget / 4;
-    return is_tight ? SIZE_MAX : COPY_PIECE;
+    bool is_tight = recycler_out(store->recycler) > store->slabs.bytes + store->slabs.budget / 4;
+    return is_tight && range->bytes < COPY_READ ? SIZE_MAX : COPY_PIECE;
 }
 
 static void read_tail(struct log *log, struct log_read *read, int64_t below)
@@ -576,8 +577,8 @@ static void start_read(struct read_op *op)
         return;
     }
     op->len = min_u64(op->len, segment->written - op->position);
-    /* With read-ahead, the kernel would read megabytes of each file beyond the window. */
-    file_read_ahead(files_of(segment), false);
+    /* Read-ahead doubles a reader's rate, but small appends would wait behind it. */
+    file_read_ahead(files_of(segment), store_is_alone(store));
     if (op->seen >= op->len || page_cache_has(files_of(segment), op->position, op->len)) {
         read_submit(op, read_done);
         return;

@@ -217,6 +217,7 @@ static bool first_batch_is_shared(struct fixture *fx)
 static void a_short_result_is_copied_only_when_readers_hold_much_memory(void **state)
 {
     struct fixture *fx = *state;
+    fx->config.tail_bytes = 3 * (uint64_t)SLAB_BYTES; /* the tail's own slab does not count */
     fixture_open(fx);
     assert_int_equal(fixture_append(fx, fx->log, 0, 1, KIB(15)), 0);
     assert_true(first_batch_is_shared(fx));
