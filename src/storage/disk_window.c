@@ -22,7 +22,7 @@ void disk_window_add(struct disk_window *window, struct disk_step *step, bool co
 
 /* ---- trials -----------------------------------------------------------------------------------*/
 
-/* A step that is no longer than the quiet one, and alone, has nothing to be compared with. */
+/* A short step that is alone at the device says nothing about the window. */
 static void disk_window_time(struct disk_window *window, const struct disk_step *step,
                              uint64_t slack, uint64_t now_ns)
 {
@@ -88,7 +88,7 @@ void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns)
         }
         struct disk_step *step = container_of(list_pop_front(queue), struct disk_step, link);
         bool is_quiet = window->trial.phase == TRIAL_DRAINED;
-        uint64_t len = max_u64((is_quiet ? window->least : limit) / 2, step->least);
+        uint64_t len = max_u64(is_quiet ? (window->least + 3) / 4 : limit / 2, step->least);
         if (step->len > len + len / 2) { /* a short rest is not worth a round trip */
             step->len = len;
             window->has_limited |= !is_quiet;
@@ -96,6 +96,7 @@ void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns)
         if (step->io == IO_SEGMENT_READS && window->in_flight[IO_SEGMENT_READS] == 0) {
             window->read_moved_ns = now_ns;
         }
+        check(step->len > 0);
         window->in_flight[step->io] += step->len;
         if (!reads_hang) {
             disk_window_time(window, step, slack, now_ns);

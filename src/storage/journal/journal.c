@@ -219,7 +219,9 @@ void journal_add(struct journal *j, const struct journal_record *record,
     group->len += size;
     group->n_records++;
     if (record->kind == JOURNAL_APPEND) {
-        group->n_appends++;
+        if (group->n_appends++ == 0) {
+            loop_defer(j->loop, LOOP_SUBMIT, &j->submit); /* see journal_has_slot() */
+        }
         group->arrivals_ns += loop_now_ns(j->loop);
     }
     j->latest = group;

@@ -111,6 +111,7 @@ static void journal_write_group(struct journal *j, struct group *group, uint64_t
 {
     struct journal_chunk *chunk = current_chunk(j);
 
+    check(j->n_in_flight < DEPTH_MAX);
     group->chunk = chunk;
     group->journal = j;
     group->written = false;
@@ -141,10 +142,23 @@ static void journal_write_group(struct journal *j, struct group *group, uint64_t
     }
 }
 
+/* The records of direct appends keep the journal busy with groups that the tuner does not see. A
+ * group with appends may exceed the depth by one, so that it does not wait for such a group. */
+static bool journal_has_slot(const struct journal *j)
+{
+    unsigned depth = journal_depth(j);
+    if (j->n_in_flight != depth || depth == DEPTH_MAX) {
+        return j->n_in_flight < depth;
+    }
+    const struct group *last = container_of(list_last(&j->in_flight), struct group, link);
+    const struct group *next = list_empty(&j->queue) ? j->open : first_group(&j->queue);
+    return last->n_appends == 0 && next != NULL && next->n_appends > 0 && journal_can_overlap(j);
+}
+
 static void journal_submit(struct loop_task *task)
 {
     struct journal *j = container_of(task, struct journal, submit);
-    while (j->beginning == NULL && j->n_in_flight < journal_depth(j) && !j->failed && !j->stopped) {
+    while (j->beginning == NULL && journal_has_slot(j) && !j->failed && !j->stopped) {
         if (list_empty(&j->queue) && j->open != NULL) {
             group_close(j);
             loop_task_cancel(&j->submit);

@@ -270,7 +270,9 @@ static void writer_write_entries(struct writing *w)
         sync_batch_add(&store->writer.batch, &w->part, files_of(w->segment), w->alone,
                        writer_wrote_part);
     }
-    w->step = (struct disk_step){ .io = IO_SEGMENT_WRITES, .begin = writer_begin_step };
+    w->step = (struct disk_step){ .io = IO_SEGMENT_WRITES,
+                                  .least = FILE_BLOCK,
+                                  .begin = writer_begin_step };
     writer_queue_step(w);
 }
 

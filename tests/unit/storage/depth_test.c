@@ -80,7 +80,6 @@ static struct fixture *begin(void **state, unsigned n)
     struct fixture *fx = *state;
     fx->config.checkpoint_idle_ns = fx->config.checkpoint_max_ns = 3600 * NS_PER_S;
     fx->config.direct_bytes = MIB(1);
-    fx->config.journal_depth = 4;
     fixture_open(fx);
     append_in_a_turn(fx, 30);
     fixture_run_durable(fx, fx->log);
@@ -99,6 +98,7 @@ static int set_up(void **state)
     fixture_set_up_threads(state);
     ((struct fixture *)*state)->config.concurrent_writes = true;
     ((struct fixture *)*state)->config.journal_bytes_max = MIB(1);
+    ((struct fixture *)*state)->config.journal_depth = 4;
     return 0;
 }
 
@@ -128,6 +128,49 @@ static void groups_are_reported_in_order(void **state)
     assert_int_equal(log_durable_end(fx->log), 7 * RECORDS);
     restart(fx);
     fixture_expect(fx, fx->log, 0, 0, 7 * RECORDS);
+    fixture_crash(fx);
+}
+
+/* Holds back a group without appends, and then appends twice. */
+static struct fixture *append_behind_a_watermark(void **state)
+{
+    ((struct fixture *)*state)->config.journal_depth = 1;
+    struct fixture *fx = begin(state, 0);
+    const struct journal_record record = { .kind = JOURNAL_EPOCH,
+                                           .topic_id = fx->log->topic_id,
+                                           .epoch = JOURNAL_NO_EPOCH };
+    for (unsigned i = 0; i < 2; i++) {
+        struct journal_position position;
+        journal_add(fx->store->journal, &record, &position);
+        fixture_run_ms(fx, 1);
+        assert_int_equal(n_held, 1);
+    }
+    append_in_a_turn(fx, 30);
+    append_in_a_turn(fx, 30);
+    holding = false;
+    return fx;
+}
+
+static void an_append_does_not_wait_for_a_group_without_appends(void **state)
+{
+    struct fixture *fx = append_behind_a_watermark(state);
+    assert_int_equal(n_held, 2);
+    complete(1);
+    assert_int_equal(log_durable_end(fx->log), RECORDS);
+    complete(0);
+    assert_int_equal(log_durable_end(fx->log), 2 * RECORDS);
+    fixture_run_durable(fx, fx->log);
+    restart(fx);
+    fixture_expect(fx, fx->log, 0, 0, 3 * RECORDS);
+    fixture_crash(fx);
+}
+
+static void a_buffered_append_waits_for_a_group_without_appends(void **state)
+{
+    direct = false;
+    struct fixture *fx = append_behind_a_watermark(state);
+    assert_int_equal(n_held, 1);
+    complete(0);
     fixture_crash(fx);
 }
 
@@ -359,6 +402,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_STORE(groups_are_reported_in_order),
+        WITH_STORE(an_append_does_not_wait_for_a_group_without_appends),
+        WITH_STORE(a_buffered_append_waits_for_a_group_without_appends),
         WITH_STORE(an_older_format_has_one_group_in_flight),
         WITH_STORE(buffered_writes_have_one_group_in_flight),
         WITH_STORE(a_gap_among_pending_groups_is_a_torn_tail),
