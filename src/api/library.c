@@ -44,9 +44,10 @@ static const struct library_row LIBRARY_ROWS[] = {
     { 3, INT16_MAX, .library = { .family = FAMILY_CUMULATIVE } },
     /* librdkafka before 1.3, and aiokafka 0.14.0: every_client. */
     { 0, 0, .library = { .family = FAMILY_CUMULATIVE } },
-    /* kafkajs 2.2.4: every_client. librdkafka begins every connection with ApiVersions, and has
-     * never used the versions 1 and 2. */
-    { -1, 2, .library = { .family = FAMILY_FRAGILE } },
+    /* kafkajs 2.2.4: every_client, provider_outage_test. librdkafka begins every connection with
+     * ApiVersions, and has never used the versions 1 and 2. kafkajs asks only its first node. */
+    { 1, 2, .library = { .family = FAMILY_FRAGILE, .needs_reset = true } },
+    { -1, -1, .library = { .family = FAMILY_FRAGILE } },
 };
 
 static bool library_text_has(struct text text, const char *part)

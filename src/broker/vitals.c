@@ -279,7 +279,11 @@ static void vitals_sample(struct timer *timer)
     vitals.written_kb = (uint32_t)min_u64((appended - meter->appended[1]) / 1000, UINT32_MAX);
     vitals.saturated_peer = trailing_find_saturated(&broker->replicas);
     vitals.has_saturated_peer = vitals.saturated_peer >= 0;
-    vitals.lacks_keys = readiness_find_keyless(broker) != NULL;
+    const struct issuer *keyless = readiness_find_keyless(broker);
+    /* Logins wait for the first download, which may take a session. */
+    vitals.lacks_keys =
+        keyless != NULL && (issuer_status(keyless).problem != NULL ||
+                            now_ns >= broker->started_ns + fencing_session_ns(broker));
     meta_note_vitals(broker->meta, &vitals);
 
     if (now_ns - meter->second_ns >= NS_PER_S) {

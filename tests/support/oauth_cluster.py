@@ -109,8 +109,9 @@ class OAuthCluster(Fixture):
         broker.stop()
         broker.overrides[URL] = self.provider.url + "-mistyped"
         broker.launch()
-        wait_until(lambda: broker.serves() or NO_KEYS in broker.get("/readyz")[1], 60,
-                   "the node has started")
+        wait_until(lambda: not broker.alive() or broker.serves() or
+                   NO_KEYS in broker.get("/readyz")[1], 60, "the node has started")
+        assert broker.alive(), broker.output()
 
     def leaders(self, topic):
         return {partition["leader"] for partition in self.cluster.partitions(topic).values()}

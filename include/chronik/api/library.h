@@ -18,6 +18,9 @@ struct library {
     /* It gives up the requests in flight to a broker whose address changes, or that is no longer
      * listed. */
     bool follows_addresses;
+    /* After a disconnection during its login, it turns to another node only if that was a reset. A
+     * reset at that point ends the process of @platformatic/kafka. */
+    bool needs_reset;
 };
 
 /* Returns the library that sends this ApiVersions request. `version` is -1 for a connection without

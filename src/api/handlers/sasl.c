@@ -62,7 +62,7 @@ void handle_sasl_handshake(struct request *request)
     /* kafkajs retries after a disconnection only if it has not sent its token yet. */
     struct attempt attempt = { .request = request, .auth = sasl_auth_of(request) };
     if (mechanism == SASL_OAUTHBEARER && !auth_expect_bearer(&attempt.auth)) {
-        request_finish(request, REQUEST_CLOSE);
+        request_finish(request, login->library->needs_reset ? REQUEST_RESET : REQUEST_CLOSE);
         return;
     }
     request_reply(request);

@@ -124,6 +124,18 @@ static void a_node_without_keys_leads_only_if_the_cluster_needs_it(void **state)
     end(&t);
 }
 
+static void a_node_that_starts_without_keys_is_set_aside_at_once(void **state)
+{
+    (void)state;
+    begin_at(LEVEL_OF_MISSING_KEYS, "2");
+    pass_ms(2 * SESSION_MS);
+    controller_find_node(&t.c, 3)->watch.serves_since_ns = t.c.now_ns;
+    vitals[3].lacks_keys = true;
+    pass_ms(TICK_MS);
+    expect_state(2, 3, IMPAIRMENT_NO_KEYS);
+    end(&t);
+}
+
 static void no_isr_falls_below_its_minimum(void **state)
 {
     (void)state;
@@ -447,6 +459,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_former_leader_stays_in_sync_until_it_knows_its_successor),
         cmocka_unit_test(a_node_without_keys_leads_only_if_the_cluster_needs_it),
+        cmocka_unit_test(a_node_that_starts_without_keys_is_set_aside_at_once),
         cmocka_unit_test(no_isr_falls_below_its_minimum),
         cmocka_unit_test(slowness_leaves_two_replicas),
         cmocka_unit_test(a_slow_node_is_not_set_aside_beside_another_fault),

@@ -259,7 +259,7 @@ bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns)
     return has_any;
 }
 
-/* A node's first session is left to its first download, and to its first reports. */
+/* In a node's first session, its reports may omit that it lacks keys. */
 static bool watch_knows_keys(const struct controller *c, const struct node_watch *w,
                              uint64_t session_ns)
 {
@@ -277,7 +277,10 @@ static void watch_judge_keys(struct controller *c, uint64_t session_ns)
     }
     for (size_t i = 0; i < c->n_nodes; i++) {
         struct node_watch *w = &c->nodes[i].watch;
-        if (any_is_impaired || watch_knows_keys(c, w, session_ns)) {
+        /* A restarted node is set aside at once, before its leaderships return. */
+        bool is_urgent = any_has_keys && w->vitals.lacks_keys && w->serves_since_ns != 0 &&
+                         w->reported_ns > w->serves_since_ns;
+        if (is_urgent || any_is_impaired || watch_knows_keys(c, w, session_ns)) {
             w->is_keyless = w->vitals.lacks_keys && any_has_keys && !any_is_impaired;
         }
     }
