@@ -3,7 +3,7 @@ chronik_layer(base
           fingerprints.c
           foreign_protocol.c heap.c hex.c holders.c json_scan.c json_write.c map.c mem.c metric.c
           node_plan.c
-          pattern.c pem.c problem.c properties.c
+          pattern.c pem.c problem.c properties.c slots.c
           random.c states.c text.c uuid.c varint.c version.c
   LIBRARIES PkgConfig::ISAL m)
 

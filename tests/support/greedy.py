@@ -14,6 +14,7 @@ import wire
 from broker import Failed, free_ports, wait_until
 
 PARTITIONS, LANES = 48, 8
+IDLE_S = 10  # after which a connection or a session may be displaced
 NOT_LEADER, LOADING, NOT_AVAILABLE, NOT_COORDINATOR = 6, 14, 15, 16
 NOT_ENOUGH_REPLICAS, SESSION_LIMIT = 19, 133
 SETTINGS = {"sasl.enabled.mechanisms": "PLAIN",

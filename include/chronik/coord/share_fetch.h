@@ -16,7 +16,7 @@
 #define CHRONIK_COORD_SHARE_FETCH_H
 
 #include <chronik/base/blob.h>
-#include <chronik/base/holders.h>
+#include <chronik/base/slots.h>
 #include <chronik/coord/share_state.h>
 
 struct metrics;
@@ -164,8 +164,7 @@ bool share_count(const struct coord *coord, const struct share_key *key,
 struct share_manager *share_manager_new(struct coord *coord);
 
 /* Returns the open sessions of each user, and the number of all. `manager` may be NULL. */
-const struct holders *share_manager_holders(const struct share_manager *manager,
-                                            uint64_t *ret_n_sessions);
+struct slots *share_manager_slots(struct share_manager *manager, uint64_t *ret_n_sessions);
 
 /* Requests under way get SHARE_SESSION_NOT_FOUND. */
 void share_manager_free(struct share_manager *manager);

@@ -9,6 +9,7 @@
 #define CHRONIK_REPLICA_SESSION_H
 
 #include <chronik/base/account.h>
+#include <chronik/base/slots.h>
 #include <chronik/replica/replicas.h>
 
 struct fetch;
@@ -50,7 +51,7 @@ struct fetch_session {
     struct account_owner owner; /* by the client's id */
     struct map_node node;       /* in the cache, by id */
     struct list lru;            /* in cache->lru, or in cache->closed */
-    struct holder_entry held;   /* its slot in the cache */
+    struct slot_entry slot;     /* in the cache */
     int32_t id;                 /* 0: not cached */
     int32_t epoch;              /* that the next request must have */
     bool by_id;                 /* entries have topic ids */
@@ -66,9 +67,9 @@ struct session_cache {
     struct replicas *replicas;
     struct account *account;
     struct map by_id;
-    struct holders slots; /* the cached sessions of each principal, oldest first */
-    struct list lru;      /* least recently used first */
-    struct list closed;   /* sessions whose entries are being freed, some in each turn */
+    struct slots slots; /* of the cached sessions */
+    struct list lru;    /* least recently used first */
+    struct list closed; /* sessions whose entries are being freed, some in each turn */
     struct loop_task reap;
     uint64_t n_max;     /* max.incremental.fetch.session.cache.slots */
     uint64_t n_entries; /* of sessions that are cached, and of those that are not */

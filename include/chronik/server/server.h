@@ -51,6 +51,7 @@ const char *memory_kind_name(enum memory_kind kind);
 struct server_counters {
     uint64_t connections_open, connections_total, connections_refused;
     uint64_t requests_total, bad_frames_total, idle_closed_total, slow_closed_total;
+    uint64_t logins_displaced_total;
     uint64_t tls_opened_total, tls_failed_total; /* handshakes */
     uint64_t bytes_in, bytes_out;
     uint64_t memory_bytes;       /* of requests under way */
@@ -116,7 +117,7 @@ const struct server_counters *server_counters(const struct server *server);
 const struct server_limits *server_limits(const struct server *server);
 
 /* Returns the connections of each user, without those beyond max.connections. */
-const struct holders *server_holders(const struct server *server);
+struct slots *server_slots(struct server *server);
 
 void server_metrics(struct server *server, struct metrics *metrics);
 

@@ -2,7 +2,8 @@
  *
  * A limit on a count is a fault while the next client would be refused. Whether a request fits
  * into a memory account depends on its size, so an account is a fault only after a refusal. A
- * finding also names the user that holds the most, since only that user is refused (holders.h). */
+ * finding also names the user that holds the most, since only that user is refused (holders.h), or
+ * the user that has the most idle slots, which give way (slots.h). */
 #include "broker/internal.h"
 #include "health_report.h"
 
@@ -22,6 +23,7 @@ struct limit_use {
     const struct holders *holders; /* NULL: users do not matter */
     uint64_t used, max;
     struct text remedy;
+    struct slots *slots; /* NULL: nothing is displaced */
 };
 
 /* Returns the largest holder, unless its name would tell nothing. */
@@ -36,12 +38,33 @@ static const struct holder *limits_find_holder(const struct limit_use *use)
     return holder;
 }
 
+/* Returns the user with the most idle slots, if idle slots matter more than the largest holder. */
+static const struct holder *limits_find_idlest(const struct health_report *report,
+                                               const struct limit_use *use,
+                                               const struct holder *largest)
+{
+    if (use->slots == NULL || largest == NULL) {
+        return NULL;
+    }
+    slots_review(use->slots, loop_now_ns(report->broker->loop));
+    const struct holders *idle = &use->slots->idle;
+    return idle->total > largest->amount ? holders_largest(idle) : NULL;
+}
+
 static void limits_report(struct health_report *report, const struct limit_use *use,
                           struct text message, bool is_fault)
 {
     const struct holder *holder = limits_find_holder(use);
     struct text user = TEXT_NULL;
-    if (holder != NULL) {
+    const struct holder *idlest = limits_find_idlest(report, use, holder);
+    if (idlest != NULL) {
+        user = arena_text(report->arena, idlest->principal);
+        text_hide_controls((uint8_t *)user.data, user.len, "");
+        message = arena_printf(
+            report->arena,
+            "%.*s (%" PRIu64 " %s are idle, and the user %.*s has the most: %" PRIu64 ")",
+            TEXT_ARG(message), use->slots->idle.total, use->owners, TEXT_ARG(user), idlest->amount);
+    } else if (holder != NULL) {
         uint64_t percent = holder->amount * 100 / max_u64(use->used, use->holders->total);
         user = arena_text(report->arena, holder->principal);
         text_hide_controls((uint8_t *)user.data, user.len, "");
@@ -104,7 +127,8 @@ static void limits_check_accounts(struct health_report *report)
                                        account->used,
                                        LIMITS_ACCOUNTS[i].is_cache ? account->known_max
                                                                    : account->max,
-                                       advice_text(LIMITS_ACCOUNTS[i].advice) };
+                                       advice_text(LIMITS_ACCOUNTS[i].advice),
+                                       NULL };
         if (account->refused_ns != 0 &&
             loop_now_ns(broker->loop) - account->refused_ns < LIMITS_REFUSAL_S * NS_PER_S) {
             limits_fault(
@@ -161,7 +185,7 @@ static const struct net_address *limits_find_crowded(struct health_report *repor
 /* The connections of chronikctl do not count, because they may exceed max.connections. */
 static void limits_check_connections(struct health_report *report)
 {
-    const struct server *server = report->broker->server;
+    struct server *server = report->broker->server;
     const struct config_layers config = api_config(&report->broker->api);
     struct arena *arena = report->arena;
     uint64_t n_open = 0, max = server_limits(server)->connections_max;
@@ -169,8 +193,13 @@ static void limits_check_connections(struct health_report *report)
         n_open += !connection_is_own_tool(container_of(node, struct api_connection, node));
     }
     struct limit_use use = {
-        "connections", "half of its limit on open files",   server_holders(server), n_open,
-        max,           advice_text(ADVICE_RAISE_OPEN_FILES)
+        .owners = "connections",
+        .limit = "half of its limit on open files",
+        .holders = &server_slots(server)->all,
+        .used = n_open,
+        .max = max,
+        .remedy = advice_text(ADVICE_RAISE_OPEN_FILES),
+        .slots = server_slots(server),
     };
     if (config_number(&config, SETTING_MAX_CONNECTIONS) == (int64_t)max) {
         use.limit = "max.connections";
@@ -209,7 +238,8 @@ static void limits_check_share_sessions(struct health_report *report)
                              .limit = "group.share.max.share.sessions",
                              .max = (uint64_t)config_number(
                                  &config, SETTING_GROUP_SHARE_MAX_SHARE_SESSIONS) };
-    use.holders = share_manager_holders(report->broker->coord.shares, &use.used);
+    use.slots = share_manager_slots(report->broker->coord.shares, &use.used);
+    use.holders = use.slots != NULL ? &use.slots->all : NULL;
     use.remedy = ADVISE(ADVICE_RAISE_LIMIT, report->arena, .value = text_of(use.limit),
                         .end = 2 * (int64_t)use.used);
     if (use.used >= use.max) {

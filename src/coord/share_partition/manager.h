@@ -19,7 +19,7 @@ struct share_manager {
     struct account *account;
     uint64_t seed;
     struct map sessions, partitions;
-    struct holders holders; /* the sessions of each user, oldest first */
+    struct slots slots; /* of the sessions */
     uint32_t last_owner;
     struct list refused; /* struct share_request: their error is delayed until a session closes */
     struct list closing; /* struct share_session: releasing their records */
@@ -174,9 +174,10 @@ struct share_session {
     struct share_manager *manager;
     struct text group_id, member_id;
     struct account_owner memory;
-    struct holder_entry held; /* in manager->holders, until the session is closed */
-    uint32_t owner;           /* of its locks */
-    int32_t epoch;            /* of the next request */
+    uint64_t used_ns;       /* the end of its last request */
+    struct slot_entry slot; /* in manager->slots, until the session is closed */
+    uint32_t owner;         /* of its locks */
+    int32_t epoch;          /* of the next request */
     struct share_settings settings;
     struct map entries; /* the one that delivered longest ago comes first */
     struct share_request *request;

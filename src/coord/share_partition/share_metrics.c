@@ -121,9 +121,20 @@ static double share_read_sessions(const void *arg)
     return manager != NULL ? (double)manager->sessions.n : 0;
 }
 
+static void share_collect_displaced(struct buf *out, void *arg)
+{
+    static const char NAME[] = "chronikd_share_sessions_displaced_total";
+    const struct share_manager *manager = ((const struct coord *)arg)->shares;
+    metrics_write_head(out, NAME, "counter",
+                       "Idle share sessions closed to make room for other users.");
+    metrics_write_value(out, NAME, "",
+                        manager != NULL ? (double)manager->slots.displaced_total : 0);
+}
+
 void share_metrics(struct coord *coord, struct metrics *metrics)
 {
     metrics_collector(metrics, share_collect, coord);
+    metrics_collector(metrics, share_collect_displaced, coord);
     metrics_gauge(metrics, "chronikd_share_sessions", "Sessions of share consumers.", "",
                   share_read_sessions, coord);
 }

@@ -331,6 +331,7 @@ static void share_request_detach(struct share_request *request)
     request->blocked = NULL;
     request->session = NULL;
     session->request = NULL;
+    session->used_ns = loop_now_ns(session->manager->loop);
     if (request->epoch == SHARE_EPOCH_CLOSE && request->error == KAFKA_NONE) {
         share_session_close(session);
     }

@@ -123,7 +123,7 @@ void share_session_close(struct share_session *session)
         share_request_fail(session->request, KAFKA_SHARE_SESSION_NOT_FOUND);
     }
     map_remove(&manager->sessions, &session->node);
-    holders_leave(&manager->holders, &session->held);
+    slots_leave(&manager->slots, &session->slot);
     share_manager_answer_refused(manager);
     list_remove(&session->link);
     list_push_back(&manager->closing, &session->link);
@@ -147,8 +147,16 @@ static bool share_session_is_of(const struct map_node *node, const void *key)
            text_equal(session->group_id, request->group_id);
 }
 
-/* Returns NULL at the limit of sessions or of their memory. At the limit of sessions, the user with
- * the most sessions loses its oldest session to other users. */
+/* A consumer is silent while it works on records, at most until their locks expire. */
+static uint64_t share_session_used_ns(const struct slot_entry *slot)
+{
+    const struct share_session *session = container_of(slot, struct share_session, slot);
+    int32_t lock_ms = session->entries.n > 0 ? session->settings.config.lock_duration_ms : 0;
+    return session->request != NULL ? UINT64_MAX : session->used_ns + ms_to_ns(lock_ms);
+}
+
+/* Returns NULL at the limit of sessions or of their memory. At the limit of sessions, an idle
+ * session of another user may give way. */
 static struct share_session *share_session_new(struct share_manager *manager,
                                                const struct share_request *request, uint64_t hash)
 {
@@ -160,13 +168,14 @@ static struct share_session *share_session_new(struct share_manager *manager,
     struct text user = text_head(request->user, PRINCIPAL_MAX), principal = account_principal(user);
     bool is_full = (int64_t)manager->sessions.n >=
                    config_number(&layers, SETTING_GROUP_SHARE_MAX_SHARE_SESSIONS);
-    struct holder *victim = is_full ? holders_victim(&manager->holders, user, 1) : NULL;
+    uint64_t now_ns = loop_now_ns(manager->loop);
+    struct slot_entry *victim = is_full ? slots_find_victim(&manager->slots, user, now_ns) : NULL;
     if ((is_full && victim == NULL) || !share_session_admits(manager, group, principal, bytes)) {
         return NULL;
     }
     if (victim != NULL) {
-        share_session_close(
-            container_of(list_first(&victim->entries), struct share_session, held.link));
+        slots_displace(&manager->slots, victim, user, now_ns, coord->diag);
+        share_session_close(container_of(victim, struct share_session, slot));
     }
     struct share_session *session = mem_zalloc(bytes);
     char *names = (char *)(session + 1);
@@ -179,7 +188,7 @@ static struct share_session *share_session_new(struct share_manager *manager,
     account_add_owner(manager->account, &session->memory, session->group_id);
     account_charge(&session->memory, mem_cost(bytes));
     account_assign(&session->memory, principal);
-    holders_join(&manager->holders, &session->held, user);
+    slots_take(&manager->slots, &session->slot, user, now_ns);
     map_insert(&manager->sessions, &session->node, hash);
     return session;
 }
@@ -234,6 +243,7 @@ struct share_manager *share_manager_new(struct coord *coord)
     manager->account = &coord->accounts.of[ACCOUNT_FETCH_SESSIONS];
     manager->seed = coord->replicas->seed;
     map_init(&manager->sessions);
+    slots_init(&manager->slots, "share session", share_session_used_ns);
     map_init(&manager->partitions);
     list_init(&manager->refused);
     list_init(&manager->closing);
@@ -244,11 +254,10 @@ struct share_manager *share_manager_new(struct coord *coord)
     return manager;
 }
 
-const struct holders *share_manager_holders(const struct share_manager *manager,
-                                            uint64_t *ret_n_sessions)
+struct slots *share_manager_slots(struct share_manager *manager, uint64_t *ret_n_sessions)
 {
     *ret_n_sessions = manager != NULL ? manager->sessions.n : 0;
-    return manager != NULL ? &manager->holders : NULL;
+    return manager != NULL ? &manager->slots : NULL;
 }
 
 void share_manager_free(struct share_manager *manager)

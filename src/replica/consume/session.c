@@ -57,11 +57,18 @@ static void session_cache_reap_more(struct loop_task *task)
     session_cache_reap(container_of(task, struct session_cache, reap), false);
 }
 
+static uint64_t session_used_ns(const struct slot_entry *slot)
+{
+    const struct fetch_session *session = container_of(slot, struct fetch_session, slot);
+    return session->running != NULL ? UINT64_MAX : session->used_ns;
+}
+
 void session_cache_init(struct session_cache *cache, struct replicas *replicas,
                         struct account *account, uint64_t n_max)
 {
     *cache = (struct session_cache){ .replicas = replicas, .account = account, .n_max = n_max };
     map_init(&cache->by_id);
+    slots_init(&cache->slots, "fetch session", session_used_ns);
     list_init(&cache->lru);
     list_init(&cache->closed);
     loop_task_init(&cache->reap, session_cache_reap_more);
@@ -122,24 +129,40 @@ static bool evict_one(struct session_cache *cache)
     return true;
 }
 
-/* Evicts the oldest cached sessions of the holder's principal, until they have freed `bytes`.
- * Returns false if they have freed less. `victim` may be NULL. */
-static bool session_cache_displace(struct session_cache *cache, const struct holder *victim,
-                                   size_t bytes)
+/* Returns the bytes that the victim's session frees, or 0 if `victim` is NULL. */
+static size_t session_cache_displace(struct session_cache *cache, struct slot_entry *victim,
+                                     struct text newcomer)
 {
-    struct holder *slots = victim != NULL ? holders_find(&cache->slots, victim->principal) : NULL;
-    size_t freed = 0;
-    for (uint64_t n = slots != NULL ? slots->amount : 0; n > 0 && freed < bytes; n--) {
-        struct fetch_session *oldest =
-            container_of(list_first(&slots->entries), struct fetch_session, held.link);
-        freed += oldest->owner.bytes;
-        cache->evicted_total++;
-        session_close(cache, oldest);
+    if (victim == NULL) {
+        return 0;
     }
-    return freed >= bytes;
+    struct fetch_session *session = container_of(victim, struct fetch_session, slot);
+    size_t bytes = session->owner.bytes;
+    slots_displace(&cache->slots, victim, newcomer, loop_now_ns(cache->replicas->loop),
+                   cache->replicas->diag);
+    cache->evicted_total++;
+    session_close(cache, session);
+    return bytes;
 }
 
-/* The memory of a displaced session may be freed later, when the session's fetch has ended. */
+/* Displaces idle sessions of the memory's largest holder. Returns true if they free `bytes`. */
+static bool session_cache_free_memory(struct session_cache *cache, struct text newcomer,
+                                      size_t bytes)
+{
+    uint64_t now_ns = loop_now_ns(cache->replicas->loop);
+    for (size_t freed = 0; freed < bytes;) {
+        const struct holder *holder = holders_victim(&cache->account->holders, newcomer, bytes);
+        struct slot_entry *victim =
+            holder != NULL ? slots_find_idle(&cache->slots, holder->principal, now_ns) : NULL;
+        if (victim == NULL) {
+            return false;
+        }
+        freed += session_cache_displace(cache, victim, newcomer);
+    }
+    return true;
+}
+
+/* The memory of a displaced session may be freed in a later turn. */
 static bool session_cache_make_room(struct session_cache *cache,
                                     const struct fetch_session *session)
 {
@@ -147,7 +170,9 @@ static bool session_cache_make_room(struct session_cache *cache,
     struct text principal = account_owner_principal(&session->owner);
     size_t bytes = session->owner.bytes;
     if (cache->by_id.n >= cache->n_max && !evict_one(cache) &&
-        !session_cache_displace(cache, holders_victim(&cache->slots, principal, 1), 1)) {
+        session_cache_displace(cache,
+                               slots_find_victim(&cache->slots, principal, loop_now_ns(r->loop)),
+                               principal) == 0) {
         return false;
     }
     while (!account_admits(cache->account, 0, false)) {
@@ -157,8 +182,7 @@ static bool session_cache_make_room(struct session_cache *cache,
         if (evict_one(cache)) {
             continue;
         }
-        if (session_cache_displace(
-                cache, holders_victim(&cache->account->holders, principal, bytes), bytes)) {
+        if (session_cache_free_memory(cache, principal, bytes)) {
             return true;
         }
         const struct account_refusal refusal = { .client_id = session->owner.name,
@@ -183,7 +207,8 @@ bool session_cache_add(struct session_cache *cache, struct fetch_session *sessio
     session->epoch = 1;
     map_insert(&cache->by_id, &session->node, hash_u64(r->seed, (uint64_t)session->id));
     list_push_back(&cache->lru, &session->lru);
-    holders_join(&cache->slots, &session->held, account_owner_principal(&session->owner));
+    slots_take(&cache->slots, &session->slot, account_owner_principal(&session->owner),
+               loop_now_ns(r->loop));
     return true;
 }
 
@@ -200,7 +225,7 @@ void session_close(struct session_cache *cache, struct fetch_session *session)
         map_remove(&cache->by_id, &session->node);
         list_remove(&session->lru);
         session->id = 0;
-        holders_leave(&cache->slots, &session->held);
+        slots_leave(&cache->slots, &session->slot);
     }
     if (session->running != NULL) {
         session->closed = true;

@@ -2,7 +2,7 @@
  *
  * Above max.connections a few slots are reserved. An operator's chronikctl may keep half of them,
  * to find and limit the cause. Any other client keeps its slot only until its user is known. The
- * client then displaces a connection of the user that has the most, or is refused.
+ * client then displaces an idle connection of another user (base/slots.h), or is refused.
  *
  * Connections that come too fast, or more TLS handshakes than a thread can make, pause the
  * listeners; the kernel queues what arrives meanwhile. */
@@ -14,8 +14,7 @@
 enum {
     RESERVED_MIN = 16,
     RESERVED_MAX = 64,
-    RESERVED_PART = 8, /* of max.connections */
-    DISPLACE_CANDIDATES = 32,
+    RESERVED_PART = 8,           /* of max.connections */
     UNAUTHENTICATED_PER_IP = 20, /* of one address; further ones are deprioritized */
     HANDSHAKES_MAX = 1000,       /* that may be queued: a second of a thread's work */
     HANDSHAKES_PAUSE_MS = 20,
@@ -130,23 +129,24 @@ static struct text accept_user_of(const struct conn *conn)
 static void accept_charge(struct server *server, struct conn *conn)
 {
     check(!conn->is_reserved);
-    holders_join(&server->holders, &conn->held, accept_user_of(conn));
+    slots_take(&server->slots, &conn->slot, accept_user_of(conn), loop_now_ns(server->loop));
 }
 
-/* Closes the longest idle of the holder's next few connections. It waits for its end in a reserved
+/* Returns false if no connection gives way. A displaced connection waits for its end in a reserved
  * slot, so that its regular slot is free at once. */
-static void accept_displace(struct server *server, struct holder *victim)
+static bool accept_displace(struct server *server, struct text newcomer)
 {
-    struct conn *idlest = container_of(list_first(&victim->entries), struct conn, held.link);
-    for (uint64_t i = 0; i < min_u64(victim->amount, DISPLACE_CANDIDATES); i++) {
-        struct conn *conn = container_of(list_pop_front(&victim->entries), struct conn, held.link);
-        list_push_back(&victim->entries, &conn->held.link);
-        idlest = conn->active_ns < idlest->active_ns ? conn : idlest;
+    uint64_t now_ns = loop_now_ns(server->loop);
+    struct slot_entry *slot = slots_find_victim(&server->slots, newcomer, now_ns);
+    if (slot == NULL) {
+        return false;
     }
-    holders_leave(&server->holders, &idlest->held);
-    idlest->is_reserved = true;
+    struct conn *victim = container_of(slot, struct conn, slot);
+    slots_displace(&server->slots, slot, newcomer, now_ns, server->diag);
+    victim->is_reserved = true;
     server->n_reserved++;
-    conn_abort(idlest);
+    conn_abort(victim);
+    return true;
 }
 
 /* ---- admission --------------------------------------------------------------------------------*/
@@ -175,6 +175,18 @@ static void accept_add_unauthenticated(struct server *server, struct conn *conn,
         struct list *first = list_first(&server->deprioritized);
         first = first != NULL ? first : list_first(&server->unauthenticated);
         struct conn *oldest = container_of(first, struct conn, unauthenticated);
+        char peer[NET_ADDRESS_TEXT];
+        uint32_t n_suppressed;
+        server->counters.logins_displaced_total++;
+        if (diag_allow(&server->unauthenticated_limit, loop_now_ns(server->loop), NS_PER_S,
+                       &n_suppressed)) {
+            diag_warn(
+                server->diag, DIAG_SERVER,
+                "a connection was displaced before its login, because such connections fill a "
+                "quarter of the limit; look for a flood, or raise max.connections peer=%s "
+                "not_shown=%u",
+                net_format(stream_peer(oldest->stream), peer), n_suppressed);
+        }
         accept_drop_unauthenticated(server, oldest);
         conn_abort(oldest);
     }
@@ -247,16 +259,11 @@ bool server_settle_reserved(struct server *server, struct conn *conn)
         server->n_operators++;
         return true;
     }
-    if (!may_stay || accept_is_full(server)) {
-        struct holder *victim =
-            may_stay ? holders_victim(&server->holders, accept_user_of(conn), 1) : NULL;
-        if (victim == NULL) {
-            server->counters.connections_refused++;
-            accept_log_refusal(server, conn->stream, accept_limit_name(server));
-            conn_abort(conn);
-            return false;
-        }
-        accept_displace(server, victim);
+    if (!may_stay || (accept_is_full(server) && !accept_displace(server, accept_user_of(conn)))) {
+        server->counters.connections_refused++;
+        accept_log_refusal(server, conn->stream, accept_limit_name(server));
+        conn_abort(conn);
+        return false;
     }
     conn->is_reserved = false;
     server->n_reserved--;
@@ -317,16 +324,16 @@ void server_accepted(void *arg, struct stream *stream)
     accept_limit_rate(server);
 }
 
-const struct holders *server_holders(const struct server *server)
+struct slots *server_slots(struct server *server)
 {
-    return &server->holders;
+    return &server->slots;
 }
 
 void server_conn_closed(struct server *server, struct conn *conn)
 {
     list_remove(&conn->link);
     accept_drop_unauthenticated(server, conn);
-    holders_leave(&server->holders, &conn->held);
+    slots_leave(&server->slots, &conn->slot);
     ip_count_unref(server, conn->ip);
     server->counters.connections_open--;
     server->n_reserved -= conn->is_reserved;

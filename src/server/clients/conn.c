@@ -83,6 +83,16 @@ void conn_stop(struct conn *conn)
 
 /* ---- deadlines --------------------------------------------------------------------------------*/
 
+/* A share consumer is silent while it works on records, whose locks end with its connection. */
+uint64_t conn_used_ns(const struct slot_entry *slot)
+{
+    const struct conn *conn = container_of(slot, struct conn, slot);
+    bool is_in_use = conn->n_requests > 0 || conn->paused != 0 ||
+                     framing_in_frame(&conn->framing) || stream_queued(conn->stream) > 0 ||
+                     !list_empty(&conn->client.share_sessions);
+    return is_in_use ? UINT64_MAX : conn->active_ns;
+}
+
 static uint64_t conn_idle_deadline(const struct conn *conn)
 {
     return conn_is_on_probation(conn)           ? conn->since_ns + RESERVED_TIMEOUT_S * NS_PER_S

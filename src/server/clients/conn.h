@@ -11,6 +11,7 @@
 #include "server/socket_share.h"
 
 #include <chronik/api/connections.h>
+#include <chronik/base/slots.h>
 #include <chronik/base/account.h>
 #include <chronik/io/tls.h>
 #include <chronik/meta/token_bucket.h>
@@ -59,7 +60,7 @@ struct conn {
     struct list unauthenticated;  /* in a list of the server until handshake and login are done */
     bool is_reserved;             /* accepted above the limit, into a reserved slot (accept.c) */
     bool is_operator;             /* keeps its reserved slot */
-    struct holder_entry held;     /* its regular slot, from the login on */
+    struct slot_entry slot;       /* its regular slot, from the login on */
     bool has_last;    /* a request has ended with REQUEST_LAST, so no later request starts */
     bool has_replied; /* to a request other than ApiVersions */
     bool half_closed; /* the client has closed its side, and awaits no reply */
@@ -154,7 +155,7 @@ struct server {
     struct list conns;
     unsigned n_reserved;         /* of them, in reserved slots */
     unsigned n_operators;        /* of those, with is_operator */
-    struct holders holders;      /* the others, by user */
+    struct slots slots;          /* the others, by user */
     struct list unauthenticated; /* struct conn before handshake or login, oldest first */
     struct list deprioritized;   /* the same, beyond the first ones of an address */
     unsigned n_unauthenticated;  /* in both lists */
@@ -183,6 +184,7 @@ struct server {
     struct timer accept_timer;    /* set while listeners are paused */
 
     struct diag_limit bad_frame_limit, refused_limit, stall_limit, wait_limits[MEMORY_KINDS];
+    struct diag_limit unauthenticated_limit;
     struct diag_limit wrong_protocol_limits[WRONG_PROTOCOL_KINDS];
     struct timer reroute_timer; /* set while clients are rerouted */
     struct timer stop_timer;
@@ -204,6 +206,9 @@ static inline bool conn_is_on_probation(const struct conn *conn)
 /* Takes over a stream that was accepted. */
 struct conn *conn_new(struct server *server, struct stream *stream, const char *listener,
                       const struct login_rules *rules, struct ip_count *ip, bool is_reserved);
+
+/* The callback of server->slots. */
+uint64_t conn_used_ns(const struct slot_entry *slot);
 
 /* Stops reading; `why` is an enum conn_pause. */
 void conn_pause(struct conn *conn, unsigned why);

@@ -175,6 +175,7 @@ struct server *server_new(struct loop *loop, struct diag *diag, struct api *api,
     server_limit_connections(server, limits->connections_max, limits->connections_per_ip_max);
     list_init(&server->listeners);
     list_init(&server->conns);
+    slots_init(&server->slots, "connection", conn_used_ns);
     list_init(&server->unauthenticated);
     list_init(&server->deprioritized);
     for (unsigned i = 0; i < FRAME_CLASSES; i++) {

@@ -127,6 +127,11 @@ void server_metrics(struct server *server, struct metrics *metrics)
                     &c->bad_frames_total);
     metrics_counter(metrics, "chronikd_idle_connections_closed_total",
                     "Connections closed after connections.max.idle.ms.", "", &c->idle_closed_total);
+    metrics_counter(metrics, "chronikd_connections_displaced_total",
+                    "Connections closed to make room for other clients, by their state.",
+                    "state=\"idle\"", &server->slots.displaced_total);
+    metrics_counter(metrics, "chronikd_connections_displaced_total", "",
+                    "state=\"unauthenticated\"", &c->logins_displaced_total);
     metrics_counter(metrics, "chronikd_slow_connections_closed_total",
                     "Connections closed because they went silent within a request or response.", "",
                     &c->slow_closed_total);

@@ -5,6 +5,7 @@ idempotent librdkafka producer with 1,000 records a second, whose p99 is measure
 first and the last slice are quiet. In the slices between them, eight programs of the user shop use
 up the limit, and then retry every 100 ms. While they retry, pay also starts a new transactional
 producer, a new group, and a request for the limit itself. Any error of pay fails the workload.
+Connections and sessions give way only when they are idle, so pay first waits for that.
 
 The workload `segments` instead sends 20,000 batches to a topic with segment.ms=1."""
 import concurrent.futures
@@ -86,6 +87,8 @@ def use_up(limit, bench):
         return words in status and "the user shop holds" in status
 
     def check():
+        if limit in ("fetch-sessions", "share-sessions", "connections"):
+            time.sleep(greedy.IDLE_S + 1)
         if not pay.ask(request):
             raise Failed("pay is refused")
         pay.run_new_clients()

@@ -501,13 +501,20 @@ static bool is_cached_for(const char *user)
     return is_cached;
 }
 
-static void the_largest_holder_gives_up_slots_of_the_cache(void **state)
+static void only_idle_sessions_give_up_their_slots(void **state)
 {
     (void)state;
     begin(1);
     for (uint64_t i = 0; i < cache.n_max + 1; i++) {
         assert_int_equal(is_cached_for("shop"), i < cache.n_max);
     }
+    assert_false(is_cached_for("pay"));
+    list_each (it, &cache.lru) {
+        struct fetch_session *aged = container_of(it, struct fetch_session, lru);
+        aged->used_ns -= SLOTS_IDLE_S * NS_PER_S;
+        aged->slot.taken_ns = aged->used_ns;
+    }
+    cache.slots.review_ns = 0;
     for (uint64_t i = 0; i < cache.n_max; i++) {
         assert_int_equal(is_cached_for("pay"), i < cache.n_max / 2);
     }
@@ -597,7 +604,7 @@ static void a_follower_reads_nothing_remote_before_its_leader_answers(void **sta
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_largest_holder_gives_up_slots_of_the_cache),
+        cmocka_unit_test(only_idle_sessions_give_up_their_slots),
         cmocka_unit_test(sessions_are_remembered_while_there_is_memory),
         cmocka_unit_test(a_waiting_reader_hears_of_a_commit),
         cmocka_unit_test(a_waiting_fetch_keeps_no_buffer_of_the_store),
