@@ -46,8 +46,9 @@ static const struct library_row LIBRARY_ROWS[] = {
     { 0, 0, .library = { .family = FAMILY_CUMULATIVE } },
     /* kafkajs 2.2.4: every_client, provider_outage_test. librdkafka begins every connection with
      * ApiVersions, and has never used the versions 1 and 2. kafkajs asks only its first node. */
-    { 1, 2, .library = { .family = FAMILY_FRAGILE, .needs_reset = true } },
-    { -1, -1, .library = { .family = FAMILY_FRAGILE } },
+    { 2, 2, .library = { .family = FAMILY_FRAGILE, .needs_reset = true } },
+    /* Further connections of kafkajs, and @platformatic/kafka before its login. */
+    { -1, 1, .library = { .family = FAMILY_FRAGILE } },
 };
 
 static bool library_text_has(struct text text, const char *part)
