@@ -8,8 +8,10 @@
  *   read and dropped first, since many clients read nothing before they have sent all of it.
  * - A client goes silent: every state that waits for the client has a deadline, which starts again
  *   whenever bytes are received or sent.
- * - There are too many connections, or too many bytes in large messages: the connection that has
- *   been in its state longest is closed, so probes and monitoring are still served. */
+ * - There are too many connections: the connection that has been silent longest is closed, so
+ *   probes and monitoring are still served.
+ * - There are too many bytes in large messages: the connection that has been in its state longest
+ *   is closed. */
 #include <chronik/http/server.h>
 
 #include <chronik/base/foreign_protocol.h>
@@ -22,7 +24,8 @@
 enum {
     CONNECTIONS_MAX = 64,
     HEAD_MAX = 16 * 1024,  /* bytes of request line and header fields */
-    REQUEST_S = 10,        /* of silence before or within a request */
+    REQUEST_S = 10,        /* of silence before the first request, or within a request */
+    IDLE_S = 620,          /* between requests; load balancers reuse a connection for up to 600 s */
     READ_S = 60,           /* in which the client reads nothing of the reply */
     LARGE_MIN = 16 * 1024, /* bytes of a body or of unread replies that count for the next limit */
     LARGE_MAX = 64 << 20,  /* http_options.memory_bytes of http_serve() */
@@ -66,6 +69,7 @@ struct http_conn {
     unsigned state;             /* enum http_conn_state */
     struct timer deadline;
     unsigned silence_s; /* the length of the deadline */
+    uint64_t silent_since_ns;
     struct http_parser parser;
     struct http_request request;
     struct buf pipelined; /* bytes that arrived with the request, and follow it */
@@ -90,6 +94,7 @@ static struct http_conn *http_conn_of(const struct http_request *request)
 static void http_set_deadline(struct http_conn *c, unsigned silence_s)
 {
     c->silence_s = silence_s;
+    c->silent_since_ns = loop_now_ns(c->deadline.loop);
     timer_set_in(&c->deadline, silence_s * NS_PER_S);
 }
 
@@ -177,7 +182,7 @@ static void http_timed_out(struct timer *timer)
 
 static void http_read_next(struct http_conn *c)
 {
-    http_enter(c, CONN_READING, c->server->options.request_s);
+    http_enter(c, CONN_READING, IDLE_S);
     if (c->pipelined.len > 0) {
         loop_defer(c->server->loop, LOOP_NEXT, &c->next);
     } else {
@@ -444,6 +449,7 @@ static size_t http_parse(struct http_conn *c, struct bytes data)
     struct http_parser *parser = &c->parser;
     bool had_head = parser->state > HTTP_FIELDS;
     check(c->state == CONN_READING);
+    http_set_deadline(c, c->server->options.request_s);
     size_t len = http_parser_feed(parser, data);
     if (parser->state == HTTP_INVALID) {
         http_refuse(c, data, data.len - len);
@@ -586,14 +592,19 @@ static const struct stream_handler HTTP_STREAM = {
 /* Returns false if all connections wait for the handler. */
 static bool http_evict(struct http_server *server)
 {
+    struct http_conn *quietest = NULL;
     list_each (it, &server->conns) {
         struct http_conn *c = container_of(it, struct http_conn, link);
-        if (c->state != CONN_HANDLING) {
-            http_drop(c);
-            return true;
+        if (c->state != CONN_HANDLING &&
+            (quietest == NULL || c->silent_since_ns < quietest->silent_since_ns)) {
+            quietest = c;
         }
     }
-    return false;
+    if (quietest == NULL) {
+        return false;
+    }
+    http_drop(quietest);
+    return true;
 }
 
 void http_accept(struct http_server *server, struct stream *stream, struct tls *tls)

@@ -31,8 +31,8 @@ struct http_options {
     void *arg;
     size_t max_body;
     uint64_t memory_bytes;    /* for large bodies and unread replies; one reply may be larger */
-    unsigned max_connections; /* beyond them, a new one evicts the oldest */
-    unsigned request_s;       /* the longest silence before or within a request */
+    unsigned max_connections; /* beyond them, the longest silent connection is closed */
+    unsigned request_s;       /* the longest silence within a request, or before the first */
     const char *methods;      /* for the Allow header */
     /* Optional: rewrites the line of text with which the server itself refuses a request. */
     void (*format_refusal)(struct http_reply *reply);

@@ -173,6 +173,31 @@ static void request_times_out_only_on_silence(void)
     check(a->stream == NULL);
 }
 
+static void idle_connection_outlasts_a_load_balancers_pool(void)
+{
+    struct agent *a = agent_connect(host), *unused = agent_connect(host);
+    agent_send(a, "GET /a HTTP/1.1\r\n\r\n");
+    pass_seconds(11);
+    check(unused->stream == NULL);
+    pass_seconds(600);
+    check(a->stream != NULL);
+    pass_seconds(20);
+    check(a->stream == NULL);
+}
+
+static void full_server_closes_an_idle_connection_before_an_upload(void)
+{
+    struct agent *upload = agent_connect(host), *idle[countof(handled.held)];
+    agent_send(upload, "GET /");
+    for (size_t i = 0; i < countof(idle); i++) {
+        idle[i] = agent_connect(host);
+        agent_send(idle[i], "GET /b HTTP/1.1\r\n\r\n");
+        check(upload->stream != NULL);
+        agent_send(upload, "a");
+    }
+    check(idle[0]->stream == NULL && idle[1]->stream != NULL);
+}
+
 static void slow_reader_gets_the_whole_reply(void)
 {
     struct agent *a = agent_connect(host);
@@ -284,6 +309,8 @@ int main(void)
         oversized_body_is_read_before_the_close();
     }
     request_times_out_only_on_silence();
+    idle_connection_outlasts_a_load_balancers_pool();
+    full_server_closes_an_idle_connection_before_an_upload();
     slow_reader_gets_the_whole_reply();
     get_times_out_only_on_silence();
     unread_reply_holds_the_next_request_and_times_out();
