@@ -96,6 +96,8 @@ console:
     clientId: ""
     clientSecret: "" # a secret with the key client-secret; empty: a public client
     redirectUri: "" # the URL at which browsers open the console
+    token: "" # "id" presents the ID token to the nodes, instead of the access token
+    logoutUrl: "" # replaces the logout URL of the provider's discovery document
     scope: openid
     parameters: {} # further parameters of the authorization request
     userClaim: sub
@@ -103,6 +105,11 @@ console:
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 1Gi}
+  httpProxy: "" # as chronik.http.proxy, for requests to the provider
+  # These go into the console's pod as they are.
+  env: []
+  podLabels: {}
+  podAnnotations: {}
 
 prometheus:
   namespace: monitoring # the network policy admits it to the metrics

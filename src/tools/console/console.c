@@ -126,7 +126,13 @@ static void console_admit_owner(struct console *console)
     check(visitor_admit(owner));
     for (size_t i = 0; i < USER_QUERIES; i++) {
         struct session *session = session_new(console->shell, console->options);
-        check(session != NULL); /* the same was possible for the console's shell */
+        if (session == NULL) {
+            buf_clear(&console->shell->out);
+            shell_fail(console->shell, CTL_MISCONFIGURED,
+                       "the profile has changed, or can be read only once: give the console a "
+                       "regular file");
+            console->shell->platform->quit(CTL_MISCONFIGURED);
+        }
         dispatch_keep(owner, session);
     }
     buf_printf(&console->shell->out, "#k=%s", owner->key);
@@ -146,7 +152,7 @@ static bool console_read_profile(struct console *console)
         console->oidc = arena_alloc(&shell->line, sizeof *console->oidc);
         oidc_init(console->oidc, console->loop, &settings);
     }
-    return public_profile_read(shell, &console->profile);
+    return public_profile_read(shell, &console->profile) && !shell->has_broken_reference;
 }
 
 /* The first process of a container ignores the signals that it does not handle. */

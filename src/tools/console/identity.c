@@ -3,6 +3,7 @@
 #include "identity.h"
 
 #include "tools/shell/profile.h"
+#include "tools/shell/profile_proxy.h"
 
 #include <chronik/base/base64.h>
 #include <chronik/base/json.h>
@@ -41,12 +42,13 @@ static bool public_profile_read_registry(struct shell *shell, struct public_prof
 {
     struct text tls[TLS_SETTINGS], trusted, url = profile_setting(shell, "schema.registry.url");
     struct text source = profile_setting(shell, "schema.registry.basic.auth.credentials.source");
+    struct text proxy = profile_setting(shell, "chronik.http.proxy");
     struct buf settings = { 0 };
     for (unsigned i = 0; i < TLS_SETTINGS; i++) {
         tls[i] = profile_setting(
             shell, arena_printf(&shell->line, "schema.registry.%s", tls_setting_name(i)).data);
     }
-    if (!public_profile_read_trusted(shell, tls, &trusted)) {
+    if (!public_profile_read_trusted(shell, tls, &trusted) || profile_proxy(shell) == NULL) {
         return false;
     }
     if (source.len == 0) {
@@ -57,6 +59,9 @@ static bool public_profile_read_registry(struct shell *shell, struct public_prof
                    text_of(profile->registry_inherits_login ? "SASL_INHERIT" : "URL"));
     if (url.len > 0) {
         properties_put(&settings, "schema.registry.url", url);
+    }
+    if (proxy.len > 0) {
+        properties_put(&settings, "chronik.http.proxy", proxy);
     }
     if (trusted.len > 0) {
         properties_put(&settings, "schema.registry.ssl.truststore.certificates", trusted);

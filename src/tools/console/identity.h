@@ -8,7 +8,7 @@
 struct public_profile {
     struct text bootstrap, protocol;
     struct text trust[TLS_SETTINGS]; /* without a keystore, a password or a path */
-    struct text registry;            /* properties: the schema registry's URL and authorities */
+    struct text registry;            /* properties: the registry's URL, proxy and authorities */
     enum sasl_mechanism mechanism;   /* which the login form preselects */
     bool has_tls, is_read_only;
     bool registry_inherits_login;

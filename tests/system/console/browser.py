@@ -14,7 +14,8 @@ from broker import Failed, wait_until
 FLAGS = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run",
          "--disable-background-networking", "--disable-component-update", "--disable-sync",
          "--no-proxy-server",
-         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"]
+         ("--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, "
+          "EXCLUDE 127.0.0.1")]
 # The usual start page loads slowly, and competes with the first navigation of a test.
 BLANK_START = {"session": {"restore_on_startup": 4, "startup_urls": ["about:blank"]}}
 

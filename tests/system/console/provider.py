@@ -29,19 +29,20 @@ class StopAtConsole(urllib.request.HTTPRedirectHandler):
 
 
 class Provider:
-    """The client "confidential" gets refresh tokens, and the client "public" does not. The
-    constructor makes the team's broker trust the provider, so it comes before the team's start."""
+    """The client "confidential" gets refresh tokens, and the other clients do not. The
+    constructor makes the team's nodes trust the provider, so it comes before the team's start."""
 
     def __init__(self, team):
         IDENTITY_PROVIDER.prepare()
-        port, *ports = free_ports(3)
+        port, *ports = free_ports(4)
         self.team, self.issuer = team, f"https://localhost:{port}"
-        self.ports = dict(zip(("confidential", "public"), ports))
+        self.ports = dict(zip(("confidential", "public", "proxied"), ports))
         self.tls = ssl.create_default_context(cafile=team.authority.certificate)
         clients = [{"client_id": name, "redirect_uris": [self.uri(name)],
                     "post_logout_redirect_uris": [self.uri(name)]} for name in self.ports]
         clients[0].update(client_secret=SECRET, grant_types=["authorization_code", "refresh_token"])
-        clients[1].update(token_endpoint_auth_method="none")
+        for client in clients[1:]:
+            client.update(token_endpoint_auth_method="none")
         self.set_faults()
         with open(team.work / "tokens", "w") as out, open(team.work / "provider.log", "w") as log:
             process = subprocess.Popen(
@@ -58,14 +59,15 @@ class Provider:
             return None
 
         path = team.write("provider.json", wait_until(fetch_keys, 60, "the provider listens", 0.2))
-        team.broker.overrides.update({
+        team.configure({
             "sasl.oauthbearer.jwks.endpoint.url": "file://" + path,
             "sasl.oauthbearer.expected.issuer": self.issuer,
             "sasl.oauthbearer.sub.claim.name": "login",
             "sasl.oauthbearer.clock.skew.seconds": 0})
 
     def uri(self, client):
-        return f"https://127.0.0.1:{self.ports[client]}/"
+        path = "/kafka/" if client == "proxied" else "/"
+        return f"https://127.0.0.1:{self.ports[client]}{path}"
 
     def opener(self):
         return urllib.request.build_opener(

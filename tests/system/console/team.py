@@ -1,5 +1,5 @@
-"""A secure broker with a registry, and two users with different ACLs: alice may do anything with
-the topic orders, and bob may only read the topic payroll."""
+"""Three secure nodes with a registry, and two users with different ACLs: alice may do anything
+with the topic orders, and bob may only read the topic payroll."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from typing import Any
 
 from page import Page
 import registry
-from broker import Chronikd, wait_until
+from broker import wait_until
 from certificates import Authority
+from cluster import BUSY_MACHINE
 from sites import Fixture, json_rows
 from tokens import Issuer
 
@@ -31,7 +32,8 @@ class Team(Fixture):
         self.program = options.ctl
         self.authority, self.issuer = Authority(options.work, "ca"), Issuer(options.work)
         self.certificate = self.authority.certify("console")
-        self.broker = Chronikd(options.work + "/data", options.work, overrides={
+        self.cluster = self.add_cluster(overrides={
+            **BUSY_MACHINE, "offsets.topic.num.partitions": 3,
             "chronik.secure": "true", "super.users": "User:admin",
             "chronik.first.user": "SCRAM-SHA-512=[name=admin,password=admin-secret]",
             "sasl.enabled.mechanisms": "SCRAM-SHA-512,OAUTHBEARER",
@@ -43,14 +45,22 @@ class Team(Fixture):
             "ssl.principal.mapping.rules": "RULE:CN=(.*)/$1/",
             "listener.name.registry.ssl.client.auth": "requested",
             "listener.name.registry.ssl.truststore.location": self.authority.certificate})
-        registry.enable(self.broker, "https")
+        self.nodes = list(self.cluster.nodes.values())
+        for node in self.nodes:
+            registry.enable(node, "https")
+        self.registry_urls = ",".join(node.registry_url for node in self.nodes)
         self.profile = ("security.protocol=SASL_SSL\n"
                         f"ssl.ca.location={self.authority.certificate}\n"
-                        f"schema.registry.url={self.broker.registry_url}\n"
+                        f"schema.registry.url={self.registry_urls}\n"
                         "basic.auth.credentials.source=SASL_INHERIT\n")
 
+    def configure(self, settings: dict[str, Any]) -> None:
+        """The settings apply from the next start of each node."""
+        for node in self.nodes:
+            node.overrides.update(settings)
+
     def start(self) -> None:
-        self.enter_context(self.broker).start()
+        self.cluster.start()
         wait_until(lambda: self.ctl("admin", "topic", "list").returncode == 0, 60, "admin logs in")
         for user in ("alice", "bob", "carol"):
             self.must("user", "create", user, "--password-file",
@@ -79,8 +89,18 @@ class Team(Fixture):
     def ctl(self, user: str, *words: str, stdin: str = "",
             more: str = "") -> subprocess.CompletedProcess[str]:
         profile = self.write(user + ".properties", self.profile + self.login(user) + more)
-        return self.tool.run(self.broker, "-b", self.broker.bootstrap, "--command-config", profile,
-                             "--timeout", "60s", *words, code=None, stdin=stdin)
+        done = self.tool.run(self.cluster, "-b", self.cluster.bootstrap, "--command-config",
+                             profile, "--timeout", "60s", *words, code=None, stdin=stdin)
+        self.await_metadata()
+        return done
+
+    def await_metadata(self) -> None:
+        """The next client may ask any node about a new user, ACL or topic."""
+        def indexes() -> list[float]:
+            return [node.metrics()["chronikd_raft_applied_index"]
+                    for node in self.nodes if node.alive()]
+        newest = max(indexes())
+        wait_until(lambda: min(indexes()) >= newest, 60, "all nodes have the change")
 
     def must(self, *words: str, stdin: str = "") -> str:
         done = self.ctl("admin", *words, stdin=stdin)
@@ -92,7 +112,7 @@ class Team(Fixture):
 
     def console(self, *flags: str, more: str = "", port: int = 0) -> Page:
         with open(self.work / "console.log", "a") as log:
-            page = Page(self.program, self.broker, "--listen", f"127.0.0.1:{port}",
+            page = Page(self.program, self.cluster, "--listen", f"127.0.0.1:{port}",
                         "--timeout", "5m",
                         "--command-config", self.write("console.properties", self.profile + more),
                         "--tls-cert", self.certificate, *flags, log=log,

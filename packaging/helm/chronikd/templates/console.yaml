@@ -17,6 +17,15 @@
     {{- fail "single sign-on needs secure=true, and issuer, clientId and redirectUri under console.oidc" }}
   {{- end }}
 {{- end }}
+{{- $labels := $console.podLabels | default dict }}
+{{- if hasKey $labels "app" }}
+  {{- fail "console.podLabels.app: the chart selects its pods by this label" }}
+{{- end }}
+{{- $env := $console.env | default list }}
+{{- if and $oidc.issuer $oidc.clientSecret }}
+  {{- $source := dict "secretKeyRef" (dict "name" $oidc.clientSecret "key" "client-secret") }}
+  {{- $env = prepend $env (dict "name" "OIDC_CLIENT_SECRET" "valueFrom" $source) }}
+{{- end }}
 {{- $parameters := list }}
 {{- range $key, $value := $oidc.parameters }}
   {{- $parameters = append $parameters (print (urlquery $key) "=" (urlquery $value)) }}
@@ -38,6 +47,9 @@ metadata:
 data:
   console.properties: |
     bootstrap.servers={{ join "," $brokers }}
+    {{- with $console.httpProxy }}
+    chronik.http.proxy={{ . }}
+    {{- end }}
     {{- if .Values.registry.enabled }}
     schema.registry.url={{ join "," $registries }}
     basic.auth.credentials.source=SASL_INHERIT
@@ -52,6 +64,12 @@ data:
     console.oidc.scope={{ $oidc.scope }}
     console.oidc.parameters={{ join "&" $parameters }}
     sasl.oauthbearer.sub.claim.name={{ $oidc.userClaim }}
+    {{- with $oidc.token }}
+    console.oidc.token={{ . }}
+    {{- end }}
+    {{- with $oidc.logoutUrl }}
+    console.oidc.logout.url={{ . }}
+    {{- end }}
     {{- if $oidc.clientSecret }}
     config.providers=env
     config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
@@ -78,9 +96,9 @@ spec:
     matchLabels: {app: {{ $name }}-console}
   template:
     metadata:
-      labels: {app: {{ $name }}-console}
-      annotations:
-        checksum/profile: {{ list $console.authority .Values.registry $oidc | toJson | sha256sum | quote }}
+      labels: {{ merge (dict "app" (print $name "-console")) $labels | toJson }}
+      {{- $checksum := list $console.authority $console.httpProxy .Values.registry $oidc | toJson | sha256sum }}
+      annotations: {{ merge (dict "checksum/profile" $checksum) ($console.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "chronikd.podSpec" . | nindent 6 }}
       containers:
@@ -115,10 +133,8 @@ spec:
             {{- with $console.sessionLifetime }}
             - --session-lifetime={{ . }}
             {{- end }}
-          {{- if and $oidc.issuer $oidc.clientSecret }}
-          env:
-            - name: OIDC_CLIENT_SECRET
-              valueFrom: {secretKeyRef: {name: {{ quote $oidc.clientSecret }}, key: client-secret}}
+          {{- with $env }}
+          env: {{ toJson . }}
           {{- end }}
           ports: [{name: console, containerPort: 8080}]
           readinessProbe:
