@@ -87,7 +87,7 @@ class Bench(contextlib.ExitStack):
         return node
 
     def cluster(self, settings=None, *, nodes=3, start=True, clocked=False, data=None):
-        cluster = KafkaCluster(self.folder(), settings) if self.is_kafka else \
+        cluster = KafkaCluster(self.folder(), settings, data=data) if self.is_kafka else \
             Cluster(self.folder(), self.program, range(1, nodes + 1),
                     {**(settings or {}), **self.settings}, data=data)
         for node in cluster.nodes.values():

@@ -5,9 +5,11 @@ A page encloses each table in two comments. The first comment says what the tabl
     <!-- results: sustained volume:keyed/mb_s,written -->     some figures; by default the first
     <!-- all results: production main -->                     all figures of workloads and sets
     <!-- results: scale/busy/mb_s disk/64k@java -->           workloads of suites
+    <!-- paired results: loop/three-15k -->                   beside the other build, not Kafka
     <!-- all results: mirror scale/million -->                whole suites, too
     <!-- end of results -->
 """
+import functools
 import pathlib
 import re
 import statistics
@@ -18,7 +20,7 @@ from comparison.results import Results
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "docs" / "develop" / "results.jsonl"
 PLOT = ROOT / "docs" / "develop" / "latency.svg"
-TABLE = re.compile(r"(<!-- (all )?results: ([^>]*) -->\n).*?(<!-- end of results -->)", re.DOTALL)
+TABLE = re.compile(r"(<!-- (all |paired )?results: ([^>]*) -->\n).*?(<!-- end of results -->)", re.DOTALL)
 EXHAUSTED = 0.9  # of the cores' time
 
 
@@ -38,24 +40,24 @@ def summary_cell(results, key, figure):
         " †" * (bool(values) and figure.unit == "ms" and statistics.median(busy) >= EXHAUSTED)
 
 
-def summary(results, words):
-    """Kafka's column is left out if it would be empty."""
-    lines = [["workload", "disk", "measurement", "chronikd", "Kafka 4.4"]]
+def summary(results, words, brokers=("chronikd", "kafka")):
+    """Empty columns are left out. A suite chooses its own disks, so its rows name no disk."""
+    lines = [["workload", "disk", "measurement", *map(report.BROKERS.get, brokers)]]
     for word in words:
         parts = word.split("/")
         n_parts = 2 if parts[0] in catalog.SUITES else 1  # of the workload's name
         disk, name = locate("/".join(parts[:n_parts]))[0]
         figures = report.figures_of(name)
         found = [[r for r in results if (r["disk"], r["workload"], r["broker"]) == (disk, name, b)]
-                 for b in ("chronikd", "kafka")]
+                 for b in brokers]
+        disk_title = "" if parts[0] in catalog.SUITES else report.DISKS[disk]
         if not found[0]:
             raise RuntimeError(f"{RESULTS} has no result of {word}")
         for i, key in enumerate(parts[-1].split(",") if parts[n_parts:] else list(figures)[:1]):
-            cells = ["", ""] if i else [catalog.find(name).title, report.DISKS[disk]]
+            cells = ["", ""] if i else [catalog.find(name).title, disk_title]
             lines.append([*cells, figures[key].title,
                           *(summary_cell(one, key, figures[key]) for one in found)])
-    with_kafka = any(cells[-1] for cells in lines[1:])
-    return report.markdown(*(cells if with_kafka else cells[:-1] for cells in lines))
+    return report.markdown(*zip(*(column for column in zip(*lines) if any(column[1:]))))
 
 
 def details(results, words):
@@ -65,12 +67,16 @@ def details(results, words):
     return report.tables([r for r in results if (r["disk"], r["workload"]) in chosen], False)
 
 
+FORMS = {None: summary, "all ": details,
+         "paired ": functools.partial(summary, brokers=("chronikd", "old"))}
+
+
 def generated():
     """Yields each file that depends on the saved results, with the text that it should have."""
     results = Results(RESULTS)
 
     def table(match):
-        lines = (details if match[2] else summary)(results, match[3].split())
+        lines = FORMS[match[2]](results, match[3].split())
         return match[1] + "\n".join(lines).strip() + "\n" + match[4]
 
     yield PLOT, report.plot(results)

@@ -143,7 +143,8 @@ def table(results, with_range, with_marks):
     rivals = [name for name in names if name in RIVALS and "chronikd" in names]
     with_marks &= any(figure.marks for name in workloads for figure in figures_of(name).values())
     disturbed = {(r["workload"], r["broker"]) for r in results if r["figures"].get("disturbed")}
-    yield [f"workload on the {DISKS[results[0]['disk']]}", "runs", "measurement",
+    place = "" if catalog.split(workloads[0])[0] else f" on the {DISKS[results[0]['disk']]}"
+    yield [f"workload{place}", "runs", "measurement",
            *(BROKERS.get(name, name) for name in names),
            *(f"advantage over {BROKERS[name]}" for name in rivals), *["mark"] * with_marks]
     for workload in workloads:

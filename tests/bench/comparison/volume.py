@@ -29,6 +29,18 @@ class Volume(typing.NamedTuple):
     def limit(self, limits):
         self.server.stdin.write(b"%d %d %d\n" % limits)
 
+    @contextlib.contextmanager
+    def dirty_pages(self, size):
+        """Limits the bytes in the page cache that the volume lacks. Requires Linux 6.2."""
+        device = os.stat(self.path).st_dev
+        folder = pathlib.Path(f"/sys/class/bdi/{os.major(device)}:{os.minor(device)}")
+        with contextlib.ExitStack() as stack:
+            for name in "max_ratio", "min_ratio", "strict_limit":
+                stack.callback((folder / name).write_text, (folder / name).read_text())
+            for name, value in ("max_bytes", size), ("min_bytes", size // 2), ("strict_limit", 1):
+                (folder / name).write_text(str(value))
+            yield
+
 
 def run(*command, **options):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True,

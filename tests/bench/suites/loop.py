@@ -46,7 +46,8 @@ def figures(times, lines, records, batches, ms):
     return {"batch_kib": lines[0]["batch_bytes"] / 1024, "mb_s": gigabytes * 1e6 / ms,
             "loop_us": loop * 1e6 * batches / n_batches, "loop_s_gb": loop / gigabytes,
             "cpu_s_gb": process / gigabytes, "loop_percent": 100 * loop / process,
-            "ceiling_mb_s": len(lines) * 1000 * gigabytes / loop}
+            "ceiling_mb_s": len(lines) * 1000 * gigabytes / loop,
+            "ceiling_requests_s": len(lines) * n_batches / batches / loop}
 
 
 def warm_node(records, codec, bench):
@@ -120,12 +121,14 @@ def transact(bench):
     times = stopwatch(cluster)
     n = run(bench.o.ms)
     loop, process = times()
-    return {"loop_txn_us": loop * 1e6 / n, "loop_percent": 100 * loop / process}
+    return {"loop_txn_us": loop * 1e6 / n, "loop_percent": 100 * loop / process,
+            "ceiling_txns_s": len(NODES) * n / loop}
 
 
 def three_nodes(title, records, connections=LED, **load):
     return Workload(title, partial(replicate, records=records, connections=connections, **load),
-                    [*TIMES, SHARE, PER_REQUEST, ("ceiling_mb_s", "ceiling", "MB/s"), "mb_s"])
+                    [*TIMES, SHARE, PER_REQUEST, ("ceiling_mb_s", "ceiling", "MB/s"),
+                     ("ceiling_requests_s", "ceiling", "requests/s"), "mb_s"])
 
 
 def add_arguments(parser):
@@ -149,7 +152,8 @@ SUITE = Suite(__doc__, {
     "three-groups": three_nodes("batches of 15 KiB, five groups", 15, 16, sweep=8, groups=5),
     "three-producers": three_nodes("one record, 2,000 producers", 1, 667),
     "three-txn": Workload("transactions of one record", transact,
-                          [("loop_txn_us", "event loop, for a transaction", "us"), SHARE]),
+                          [("loop_txn_us", "event loop, for a transaction", "us"), SHARE,
+                           ("ceiling_txns_s", "ceiling", "transactions/s")]),
 }, ("loadgen",), runs=5, parameters={
     "ms": (1500, "the duration of a run"),
     "warmup_ms": (2500, "before the first run"),

@@ -24,6 +24,7 @@ import network  # noqa: E402
 from packets import Holder  # noqa: E402
 
 VOLUME_BYTES, PARTITIONS, SLOWER = 2 << 30, 24, 4
+VOLUME_BYTES_PER_MS, KAFKA_DIRTY_BYTES = 256 << 10, 64 << 20
 LINK_MS, BUCKET_MS = 100, 500  # round trips, at which the processors are not the limit
 SLOW_CLOUD = volume.Limits(volume.CLOUD.delay_us * SLOWER, volume.CLOUD.iops // SLOWER,
                            volume.CLOUD.bytes_per_second // SLOWER)
@@ -32,9 +33,14 @@ SETTINGS = {"auto.leader.rebalance.enable": "false", "chronik.tail.bytes": 128 <
 
 
 def new_volume(bench):
-    """The volume has no limits yet, so that nodes start and fill quickly."""
-    return bench.enter_context(
-        volume.mounted(bench.tools, bench.folder() / "disk", volume.Limits(), VOLUME_BYTES))
+    """The volume has no limits yet, so that nodes start and fill quickly. Without a limit on its
+    dirty pages, Kafka would not reach the volume within a short run."""
+    size = max(VOLUME_BYTES, bench.o.ms * VOLUME_BYTES_PER_MS)
+    disk = bench.enter_context(
+        volume.mounted(bench.tools, bench.folder() / "disk", volume.Limits(), size))
+    if bench.is_kafka:
+        bench.enter_context(disk.dirty_pages(KAFKA_DIRTY_BYTES))
+    return disk
 
 
 def stretched(bench):
@@ -277,9 +283,10 @@ SUITE = Suite(__doc__, {
                       [("mb_s", at_least(110)), ("p50_us", at_most(3.5)), "p99_us"]),
     "cloud-1": Workload("the same with one partition", partial(cloud, partitions=1),
                         ["mb_s", "p50_us", "p99_us"]),
-    "rejoin": Workload("a node returns under 60 % of the highest rate", rejoin, REJOIN),
+    "rejoin": Workload("a node returns under 60 % of the highest rate", rejoin, REJOIN,
+                       with_kafka=False),
     "rejoin-cloud": Workload("the same on cloud volumes", partial(rejoin, limits=SLOW_CLOUD),
-                             REJOIN),
+                             REJOIN, with_kafka=False),
     "link": Workload("one leader replicates 24 partitions to one follower", link, trips(),
                      with_kafka=False),
     "bucket": Workload("a node uploads eight partitions, and a consumer replays them", bucket,
