@@ -69,6 +69,12 @@ MUTANTS = {
         "HIDING_IGNORED_S = 2000,",
         "scripted", "a_trim_frees_disks_that_stall_the_metadata",
     ),
+    "hidden-old-lease-counts-as-renewed (H6)": (
+        HIDING,
+        "r->lease_until_ns == UINT64_MAX ||",
+        "r->lease_until_ns > 0 ||",
+        "scripted", "a_long_lease_lets_no_isolated_leader_delete",
+    ),
     "hidden-nearly-full-disk-keeps-files (H6)": (
         "src/storage/truncate/log_ops.c",
         "|| store_is_nearly_full(store) ||",

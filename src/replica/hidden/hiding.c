@@ -232,16 +232,21 @@ static void hiding_note_wait(struct hiding *h, bool has_change)
         h->ignored.since_ns = 0;
     } else if (h->ignored.since_ns == 0 || h->ignored.index != index) {
         h->ignored.since_ns = loop_now_ns(r->loop);
+        h->ignored.lease_until_ns = r->lease_until_ns;
         h->ignored.index = index;
     }
 }
 
 /* Returns true if the controller goes on renewing the lease, but commits nothing. The disks of the
- * voters are then probably full too. */
+ * voters are then probably full too. A lease that merely lasts proves no contact with the
+ * controller, except for the unlimited lease of a sole voter. */
 static bool hiding_is_ignored(const struct hiding *h)
 {
     const struct replicas *r = h->partition->replicas;
-    return h->ignored.since_ns > 0 && h->ignored.index == image_index(meta_image(r->meta)) &&
+    uint64_t renewed_ns = r->lease_until_ns - min_u64(r->lease_until_ns, h->ignored.lease_until_ns);
+    bool is_renewed = r->lease_until_ns == UINT64_MAX || renewed_ns >= HIDING_IGNORED_S * NS_PER_S;
+    return h->ignored.since_ns > 0 && is_renewed &&
+           h->ignored.index == image_index(meta_image(r->meta)) &&
            loop_now_ns(r->loop) >= h->ignored.since_ns + HIDING_IGNORED_S * NS_PER_S;
 }
 
