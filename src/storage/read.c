@@ -21,6 +21,7 @@
 enum {
     READ_MIN = 16 * 1024,
     READ_MAX = 4 * 1024 * 1024,
+    READS_AHEAD = 3,
     COPY_READ = 32 * 1024, /* see read_copy_below() */
     COPY_PIECE = 4 * 1024,
 };
@@ -147,13 +148,18 @@ static struct bytes piece_of(const struct tail *tail, const struct tail_range *r
     return bytes_of(entry_data(entry) + from, to - from);
 }
 
-/* Returns the length below which pieces are copied. A reference keeps a whole slab alive, and short
- * responses do not wait for memory. So they are copied once slow readers hold many evicted
- * slabs. */
-static size_t read_copy_below(const struct store *store, const struct tail_range *range)
+/* Returns the length below which pieces are copied. A reference keeps a whole slab alive, and only
+ * its own bytes are charged. So a short result refers only to the newest slabs, and only until slow
+ * readers hold many evicted slabs. */
+static size_t read_copy_below(const struct log *log, const struct tail_range *range)
 {
-    bool is_tight = recycler_out(store->recycler) > store->slabs.bytes + store->slabs.budget / 4;
-    return is_tight && range->bytes < COPY_READ ? SIZE_MAX : COPY_PIECE;
+    if (range->bytes < COPY_PIECE || range->bytes >= COPY_READ) {
+        return COPY_PIECE;
+    }
+    const struct slabs *slabs = &log->store->slabs;
+    uint64_t newer = slabs->opened_bytes - tail_entry(&log->tail, range->from)->slab->opened_bytes;
+    uint64_t out = recycler_out(slabs->recycler), evicted = out - min_u64(out, slabs->bytes);
+    return newer + evicted > slabs->budget / 4 ? SIZE_MAX : COPY_PIECE;
 }
 
 static void read_tail(struct log *log, struct log_read *read, int64_t below)
@@ -162,7 +168,7 @@ static void read_tail(struct log *log, struct log_read *read, int64_t below)
     tail_range_select(&log->tail, read, below, &range);
 
     /* Adds the range to the chain: long pieces by reference, consecutive short ones as one copy. */
-    size_t copy_below = read_copy_below(log->store, &range);
+    size_t copy_below = read_copy_below(log, &range);
     for (uint64_t i = range.from; i < range.to;) {
         struct bytes piece = piece_of(&log->tail, &range, i);
         if (piece.len >= copy_below) {
@@ -198,6 +204,16 @@ static void read_release_segment(struct read_op *op)
     }
     segment_unref(op->segment);
     op->segment = NULL;
+}
+
+static struct read_op *read_new_op(struct log *log, struct log_read *read)
+{
+    struct read_op *op = mem_zalloc(sizeof *op);
+    op->log = log_ref(log);
+    op->read = read;
+    list_push_back(&log->reads, &op->link);
+    log->store->reads++;
+    return op;
 }
 
 static void read_free_op(struct read_op *op)
@@ -547,6 +563,35 @@ static void read_begin_step(struct disk_step *step)
     read_submit(op, read_step_ended);
 }
 
+static void read_queue_step(struct read_op *op)
+{
+    op->step = (struct disk_step){ .io = IO_SEGMENT_READS,
+                                   .len = op->len - op->seen,
+                                   .least = op->need - min_u64(op->need, op->seen),
+                                   .begin = read_begin_step };
+    disk_window_add(&op->log->store->governor.window, &op->step, false);
+    store_pump_disk(op->log->store);
+}
+
+/* Brings the bytes behind a read that has begun into the page cache, so that its reader does not
+ * wait for the disk each time. The kernel reads a long range piece by piece, so there are several
+ * operations. Like cancelled operations, they have no reader. */
+static void read_ahead(const struct read_op *op)
+{
+    struct store *store = op->log->store;
+    uint64_t position = op->position + op->len;
+    uint64_t len = min_u64(max_u64(op->len, store->governor.window.least), READ_MAX);
+    for (unsigned i = 0; i < READS_AHEAD && position < op->segment->written; i++, position += len) {
+        struct read_op *ahead = read_new_op(op->log, NULL);
+        ahead->segment = segment_ref(op->segment);
+        ahead->position = position;
+        ahead->len = min_u64(len, op->segment->written - position);
+        check(files_get(&store->files, op->segment, NULL, 0, NULL) == 0); /* `op` has it open */
+        ahead->in_use = true;
+        read_queue_step(ahead);
+    }
+}
+
 /* Returns the first non-empty segment from index `i` on, or the last segment. Apache Kafka's
  * compaction leaves empty ones. */
 static struct segment *read_skip_empty(const struct log *log, uint32_t i)
@@ -577,18 +622,17 @@ static void start_read(struct read_op *op)
         return;
     }
     op->len = min_u64(op->len, segment->written - op->position);
-    /* Read-ahead doubles a reader's rate, but small appends would wait behind it. */
-    file_read_ahead(files_of(segment), store_is_alone(store));
+    /* The kernel's read-ahead would bypass the window. */
+    file_read_ahead(files_of(segment), false);
     if (op->seen >= op->len || page_cache_has(files_of(segment), op->position, op->len)) {
         read_submit(op, read_done);
         return;
     }
-    op->step = (struct disk_step){ .io = IO_SEGMENT_READS,
-                                   .len = op->len - op->seen,
-                                   .least = op->need - min_u64(op->need, op->seen),
-                                   .begin = read_begin_step };
-    disk_window_add(&store->governor.window, &op->step, false);
-    store_pump_disk(store);
+    read_queue_step(op);
+    bool continues = op->position > 0 && op->entry_last < 0;
+    if (continues && store_is_alone(store) && list_empty(&op->step.link)) {
+        read_ahead(op);
+    }
 }
 
 static void read_file_ready(struct file_wait *wait, int error)
@@ -756,12 +800,7 @@ int log_read(struct log *log, struct log_read *read)
     if (read->is_remote) {
         return error;
     }
-    struct read_op *op = mem_zalloc(sizeof *op);
-    op->log = log_ref(log);
-    op->read = read;
-    read->op = op;
-    list_push_back(&log->reads, &op->link);
-    log->store->reads++;
+    struct read_op *op = read->op = read_new_op(log, read);
     op->starting = true;
     read_locate(op);
     op->starting = false;

@@ -205,6 +205,7 @@ static struct slab *slabs_open(struct slabs *slabs, size_t len)
     evict_to(slabs, slabs_limit(slabs) - min_u64(slabs_limit(slabs), size));
     slab->blob = recycler_get(slabs->recycler, size);
     slabs->opened++;
+    slab->opened_bytes = slabs->opened_bytes += size;
     slabs->bytes += weight(slab);
     return slab;
 }

@@ -55,8 +55,9 @@ struct slab_user {
 struct slab {
     struct list link;
     struct blob *blob;
-    uint32_t used;      /* bytes, from the start */
-    uint32_t unwritten; /* entries not yet in a segment */
+    uint32_t used;         /* bytes, from the start */
+    uint32_t unwritten;    /* entries not yet in a segment */
+    uint64_t opened_bytes; /* of all slabs up to and including this slab */
     struct slab_user *users;
     size_t n_users, cap_users;
 };
@@ -69,6 +70,7 @@ struct slabs {
     uint64_t extension, extension_max;          /* bytes beyond the budget, for written entries */
     uint64_t unwritten_bytes, unrecorded_bytes; /* of all tails */
     uint64_t opened, evicted;                   /* counts of slabs */
+    uint64_t opened_bytes;
 };
 
 enum { SLAB_BYTES = 1024 * 1024 };

@@ -432,10 +432,11 @@ static bool lies_in_place(struct writing *w)
     const struct tail_entry *entry = tail_entry(tail, i);
     size_t len = entry->len - tail->partial_len, left = w->data.iov_len;
     uint8_t *from = entry_data(entry) + tail->partial_len;
-    /* The bytes before a journalled entry may be a group's header, which a thread is sealing. */
+    /* Only the block of a direct entry has no group's header, which a thread may be sealing. */
     if (len < left && len < FILE_BLOCK && i + 1 >= tail->recorded) {
         const struct tail_entry *next = tail_entry(tail, i + 1);
-        bool copied = next->at >= len && memcmp(entry_data(next) - len, from, len) == 0;
+        bool copied =
+            next->at % FILE_BLOCK >= len && memcmp(entry_data(next) - len, from, len) == 0;
         from = copied ? entry_data(next) - len : from;
         entry = copied ? next : entry;
     }

@@ -204,6 +204,42 @@ static void reads_from_the_page_cache_pass_the_window(void **state)
     fixture_close(fx);
 }
 
+static bool reads_have_ended(struct fixture *fx)
+{
+    return fx->store->reads == 0;
+}
+
+/* Returns the bytes that are at the disk for a read that continues the previous read. */
+static uint64_t continue_reading(struct fixture *fx, struct log_read *read)
+{
+    read->offset = read->next;
+    assert_int_equal(log_read(fx->log, read), -EINPROGRESS);
+    uint64_t bytes = disk_window_in_flight(&fx->store->governor.window);
+    fixture_run_done(fx);
+    fixture_run(fx, reads_have_ended);
+    chain_release(&read->batches);
+    return bytes;
+}
+
+static void an_idle_store_reads_ahead_within_the_window(void **state)
+{
+    struct fixture *fx = *state;
+    struct log_read read = {
+        .below = INT64_MAX, .max_bytes = KIB(16), .done = read_ended, .arg = fx
+    };
+    fixture_open(fx);
+    for (uint64_t id = 0; id < 30; id++) {
+        assert_int_equal(fixture_append(fx, fx->log, id, 1, KIB(3)), 0);
+        fixture_run_durable(fx, fx->log);
+    }
+    restart(fx);
+    continue_reading(fx, &read);
+    assert_true(continue_reading(fx, &read) > 2 * read.max_bytes);
+    fx->store->governor.small.last_ns = UINT64_MAX / 2;
+    assert_in_range(continue_reading(fx, &read), 1, read.max_bytes);
+    fixture_close(fx);
+}
+
 static bool first_batch_is_shared(struct fixture *fx)
 {
     struct log_read read = { .below = INT64_MAX, .at_least_one = true };
@@ -214,7 +250,7 @@ static bool first_batch_is_shared(struct fixture *fx)
     return is_shared;
 }
 
-static void a_short_result_is_copied_only_when_readers_hold_much_memory(void **state)
+static void a_short_result_is_copied_if_it_is_old_or_readers_hold_much_memory(void **state)
 {
     struct fixture *fx = *state;
     fx->config.tail_bytes = 3 * (uint64_t)SLAB_BYTES; /* the tail's own slab does not count */
@@ -224,6 +260,12 @@ static void a_short_result_is_copied_only_when_readers_hold_much_memory(void **s
     struct blob *held = recycler_get(fx->store->recycler, 2 * fx->store->slabs.budget);
     assert_false(first_batch_is_shared(fx));
     blob_unref(held);
+    assert_true(first_batch_is_shared(fx));
+    for (uint64_t id = 1; fx->store->slabs.opened < 2; id++) {
+        assert_int_equal(fixture_append(fx, fx->log, id, 1, KIB(15)), 0);
+        fixture_run_durable(fx, fx->log);
+    }
+    assert_false(first_batch_is_shared(fx));
     fixture_close(fx);
 }
 
@@ -502,7 +544,8 @@ int main(void)
         BOTH_BACKENDS(a_small_window_lets_every_batch_through),
         BOTH_BACKENDS(reads_take_turns_beside_small_writes),
         BOTH_BACKENDS(reads_from_the_page_cache_pass_the_window),
-        BOTH_BACKENDS(a_short_result_is_copied_only_when_readers_hold_much_memory),
+        BOTH_BACKENDS(a_short_result_is_copied_if_it_is_old_or_readers_hold_much_memory),
+        BOTH_BACKENDS(an_idle_store_reads_ahead_within_the_window),
         BOTH_BACKENDS(reads_outside_the_log_are_refused),
         BOTH_BACKENDS(a_batch_larger_than_a_read_is_read_as_a_whole),
         BOTH_BACKENDS(a_cancelled_read_is_not_reported),
