@@ -133,7 +133,8 @@ static void sleep_again(struct loop *loop)
         wake_at(loop, world->now_ns);
     }
     if (first != NULL && first->key != UINT64_MAX) {
-        uint64_t due_ns = round_up(first->key, NS_PER_MS) - loop->machine->boot_ns;
+        uint64_t boot_ns = loop->machine->boot_ns; /* a timer that is set to 0 is due at once */
+        uint64_t due_ns = round_up(max_u64(first->key, boot_ns), NS_PER_MS) - boot_ns;
         wake_at(loop, due_ns + between(0, 100000));
     }
 }
