@@ -300,6 +300,15 @@ static bool client_is_misdirected(const struct client_call *call, int16_t error)
            (error == KAFKA_NOT_COORDINATOR || error == KAFKA_COORDINATOR_NOT_AVAILABLE);
 }
 
+/* Callers put the names of topics into further requests, in which a name must not be null. */
+static void client_name_topics(struct metadata_response *response)
+{
+    for (int32_t i = 0; i < response->n_topics; i++) {
+        struct text *name = &response->topics[i].name;
+        *name = name->data != NULL ? *name : text_of("");
+    }
+}
+
 void client_on_response(struct client_call *call)
 {
     struct client *client = call->client;
@@ -309,6 +318,9 @@ void client_on_response(struct client_call *call)
     client->is_served |= call->api != &wire_api_versions && call->api != &wire_describe_health;
     call->connection = NULL;
     call->lost_error = 0;
+    if (call->api == &wire_metadata) {
+        client_name_topics(call->response);
+    }
     if (client_is_misdirected(call, error)) {
         call->refusal = error;
         call->is_redirected = true;

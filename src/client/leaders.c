@@ -97,7 +97,7 @@ int leaders_refresh(struct leaders *leaders)
 int32_t leaders_of(const struct leaders *leaders, size_t topic, int32_t partition)
 {
     const struct leaders_topic *t = &leaders->topics[topic];
-    return partition < t->n_partitions ? t->leaders[partition] : -1;
+    return partition >= 0 && partition < t->n_partitions ? t->leaders[partition] : -1;
 }
 
 void leaders_init(struct leaders *leaders, struct client *client, const char *const *names,

@@ -46,6 +46,7 @@ static void member_on_call(struct client_call *call)
     struct member_call *c = container_of(call, struct member_call, call);
     void (*done)(struct client_call * call) = c->done;
     c->done = NULL;
+    c->arena.budget = 0; /* the limit is for responses, not for the requests that follow them */
     if (call->error != -ECANCELED) {
         done(call);
     }
@@ -55,6 +56,7 @@ static void member_begin(struct member *member, struct member_call *c, struct cl
                          void (*done)(struct client_call *call))
 {
     c->call = call;
+    c->arena.budget = c->arena.used + MEMBER_BYTES;
     c->call.arena = &c->arena;
     c->call.done = member_on_call;
     c->call.owner = member;
@@ -185,7 +187,6 @@ static void member_commit(struct member *member, void (*then)(struct member *mem
     struct offset_commit_request *request = member_commit_request(&self, arena);
     request->topics = arena_zalloc_array(arena, n, sizeof *request->topics);
     struct offset_commit_request_partition *parts = arena_zalloc_array(arena, n, sizeof *parts);
-    check(request->topics != NULL && parts != NULL);
     for (size_t i = 0; i < n; i++) {
         const struct member_partition *p = &member->partitions[i];
         if (p->next >= 0 && p->next != member->told[i]) {
@@ -314,7 +315,6 @@ static void member_fetch_offsets(struct member *member)
     request.group_id = text_of(member->group);
     request.topics = arena_zalloc_array(arena, n, sizeof *request.topics);
     request.require_stable = true;
-    check(request.topics != NULL);
     for (size_t i = 0; i < n; i++) {
         request.topics[request.n_topics++] = (struct offset_fetch_request_topic){
             .name = text_of(member->names[member->partitions[i].topic]),
@@ -365,6 +365,14 @@ static void member_refresh_metadata(struct timer *timer)
 
 /* ---- joining ----------------------------------------------------------------------------------*/
 
+static int member_compare_partitions(const void *a, const void *b)
+{
+    const struct member_partition *x = a, *y = b;
+    return x->topic != y->topic ? (x->topic > y->topic) - (x->topic < y->topic)
+                                : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+/* Any client can lead the group, so the assignment may have repeated or negative partitions. */
 static void member_take_partitions(struct member *member, const struct member_assignment *gets)
 {
     size_t n = 0;
@@ -387,6 +395,16 @@ static void member_take_partitions(struct member *member, const struct member_as
                 (struct member_partition){ topic, gets->topics[t].partitions[p], -1 };
         }
     }
+    struct member_partition *all = member->partitions;
+    qsort(all, member->n_partitions, sizeof *all, member_compare_partitions);
+    n = 0;
+    for (size_t i = 0; i < member->n_partitions; i++) {
+        if (all[i].partition >= 0 &&
+            (n == 0 || member_compare_partitions(&all[n - 1], &all[i]) != 0)) {
+            all[n++] = all[i];
+        }
+    }
+    member->n_partitions = n;
 }
 
 static void member_synced(struct client_call *call)
@@ -553,11 +571,11 @@ struct member *member_new(struct client *client, const struct member_options *op
     member->handler = handler;
     member->owner = owner;
     member->coordinator = -1;
-    arena_init(&member->step.arena, MEMBER_BYTES);
-    arena_init(&member->beat.arena, MEMBER_BYTES);
-    arena_init(&member->commit.arena, MEMBER_BYTES);
-    arena_init(&member->leave_request.arena, MEMBER_BYTES);
-    arena_init(&member->look.arena, MEMBER_BYTES);
+    arena_init(&member->step.arena, 0);
+    arena_init(&member->beat.arena, 0);
+    arena_init(&member->commit.arena, 0);
+    arena_init(&member->leave_request.arena, 0);
+    arena_init(&member->look.arena, 0);
     arena_init(&member->shared_arena, 0);
     timer_init(&member->pause, client->loop, member_on_backoff);
     timer_init(&member->heartbeat_timer, client->loop, member_heartbeat);

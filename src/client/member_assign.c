@@ -41,7 +41,6 @@ static struct assign_member *assign_read_all(const struct join_group_response *j
 {
     size_t n = (size_t)joined->n_members;
     struct assign_member *members = arena_zalloc_array(arena, n, sizeof *members);
-    check(members != NULL);
     for (size_t i = 0; i < n; i++) {
         assign_read(&joined->members[i], arena, &members[i]);
     }
@@ -95,11 +94,10 @@ static void assign_topic(struct assign_member *members, int32_t n_members,
         struct member_assignment *gets = &members[i].gets;
         int32_t n = topic->n_partitions / n_wanting + (nth++ < topic->n_partitions % n_wanting);
         int32_t *run = arena_zalloc_array(arena, (size_t)n, sizeof *run);
-        check(run != NULL);
         for (int32_t p = 0; p < n; p++) {
             run[p] = next++;
         }
-        if (n > 0) {
+        if (n > 0 && gets->n_topics < members[i].n_topics) { /* a broker may repeat a topic */
             gets->topics[gets->n_topics++] =
                 (struct member_assignment_topic){ topic->name, run, n };
         }
@@ -128,7 +126,6 @@ void member_assign(const struct join_group_response *joined,
         chain_put(&out, version, sizeof version);
         wire_encode(client_member_assignment.request, 0, false, &members[i].gets, &out);
         uint8_t *text = arena_alloc(arena, out.len);
-        check(text != NULL);
         chain_copy(&out, text);
         request->assignments[i] =
             (struct sync_group_request_assignment){ members[i].id, bytes_of(text, out.len) };

@@ -214,7 +214,7 @@ static struct client_call *groups_request_offsets(struct admin *admin, const str
 
 static void groups_add_commit(struct admin *admin, struct group *group, struct group_commit commit)
 {
-    if (commit.offset < 0) {
+    if (commit.offset < 0 || commit.partition < 0) {
         return;
     }
     group->commits = admin_grow(admin, group->commits, (size_t)group->n_commits, sizeof commit);

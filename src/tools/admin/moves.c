@@ -23,7 +23,8 @@ bool moves_find(struct admin *admin, const struct topics *topics, struct move *m
     bool ok = true;
     for (size_t i = 0; i < n; i++) {
         const struct topic *topic = topics_find(topics, moves[i].topic);
-        if (topic == NULL || moves[i].partition >= topic->metadata->n_partitions) {
+        if (topic == NULL || moves[i].partition < 0 ||
+            moves[i].partition >= topic->metadata->n_partitions) {
             admin_refused(admin, "topic", moves[i].topic, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                           text_of("there is no such partition"));
             ok = false;

@@ -30,6 +30,9 @@ static const struct describe_quorum_response *metadata_quorum_read(struct kafka 
     if (error == KAFKA_NONE && response->n_topics == 1 && response->topics->n_partitions == 1) {
         error = response->topics->partitions->error;
         message = response->topics->partitions->error_message;
+    } else if (error == KAFKA_NONE) {
+        error = KAFKA_UNKNOWN_SERVER_ERROR;
+        message = text_of("The response does not describe exactly one quorum.");
     }
     if (error != KAFKA_NONE) {
         kafka_threw(k, error, message);

@@ -175,9 +175,10 @@ static bool reset_add_targets(struct kafka *k, const struct topics *topics,
         return reset_add_file(k, topics, group, file, seek);
     }
     if (kafka_has(k, "all-topics")) {
+        *seek = (struct seek){ .items = admin_items(&k->admin, group->n_commits, seek_item) };
         for (int32_t i = 0; i < group->n_commits; i++) {
             const struct topic *known = topics_find(topics, group->commits[i].topic);
-            if (known != NULL) {
+            if (known != NULL && group->commits[i].partition < known->metadata->n_partitions) {
                 seek_add(seek, known, group->commits[i].partition, to, group->commits[i].offset);
             }
         }

@@ -128,6 +128,11 @@ bool units_parse_bytes(struct text t, int64_t *ret_bytes)
     return units_parse(t, SIZES, countof(SIZES), ret_bytes);
 }
 
+int64_t units_round(double amount)
+{
+    return amount >= 0x1p63 ? INT64_MAX : amount >= 0 ? (int64_t)(amount + 0.5) : -1;
+}
+
 /* One decimal below ten, none above; truncated, not rounded. */
 static void units_put(int64_t n, const struct unit *units, size_t n_units, struct buf *out)
 {

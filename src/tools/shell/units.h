@@ -14,6 +14,9 @@ bool units_parse_bytes(struct text t, int64_t *ret_bytes);
 bool setting_is_true(struct text value);
 bool setting_is_false(struct text value);
 
+/* Rounds an amount that a broker has reported. Returns -1 if it is negative or not a number. */
+int64_t units_round(double amount);
+
 /* Appends "3d" or "1.2G": two digits at least, and never more than is so. */
 void units_put_time(int64_t ms, struct buf *out);
 void units_put_bytes(int64_t bytes, struct buf *out);

@@ -3,6 +3,7 @@
 #include "clients.h"
 
 #include "tools/admin/topics.h"
+#include "tools/shell/units.h"
 
 #include <errno.h>
 
@@ -149,7 +150,7 @@ static void clients_put_health(const struct connection_view *views, size_t n, st
             latest = c;
         }
     }
-    output_number(output, is_known && timed > 0 ? (int64_t)(total_ms / timed + 0.5) : -1);
+    output_number(output, is_known && timed > 0 ? units_round(total_ms / timed) : -1);
     output_number(output, is_known ? errors : -1);
     output_text(output, is_known && latest != NULL ? text_of(kafka_error_name(latest->last_error))
                                                    : TEXT_NULL);
@@ -185,11 +186,11 @@ void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,
     output_text(output,
                 has_port ? arena_printf(&ctl->admin.arena, "%.*s:%u", TEXT_ARG(sum.host), sum.port)
                          : sum.host);
-    output_number(output, (int64_t)(sum.bytes_in_per_s + 0.5));
-    output_number(output, (int64_t)(sum.bytes_out_per_s + 0.5));
+    output_number(output, units_round(sum.bytes_in_per_s));
+    output_number(output, units_round(sum.bytes_out_per_s));
     clients_put_names(views, n, CLIENTS_WRITTEN, output);
     clients_put_names(views, n, CLIENTS_READ, output);
-    output_number(output, (int64_t)(sum.requests_per_s + 0.5));
+    output_number(output, units_round(sum.requests_per_s));
     output_text(output, sum.software_name);
     output_text(output, sum.software_version);
     output_number(output, sum.age_ms);

@@ -295,7 +295,8 @@ void run_group_forget(struct ctl *ctl)
         return;
     }
     const struct group *group = groups.items;
-    seek_init(&ctl->admin, &seek, &topics);
+    /* A group can have offsets for more partitions than its topics have now. */
+    seek = (struct seek){ .items = ctl_items(ctl, group->n_commits, seek_item) };
     for (int32_t i = 0; i < group->n_commits; i++) {
         const struct group_commit *commit = &group->commits[i];
         const struct topic *topic = topics_find(&topics, commit->topic);

@@ -127,7 +127,8 @@ static struct text recover_reason_to_wait(const struct recovery *r, const struct
     const struct replica_copy *copies = recovery_copies_of(r, f->fact.topic, f->fact.partition, &n);
     const struct topic *topic = later->n > 0 ? topics_find(later, f->fact.topic) : NULL;
     bool all_online = true, has_eligible = false;
-    if (n > 0 && topic != NULL && f->fact.partition < topic->metadata->n_partitions &&
+    if (n > 0 && topic != NULL && f->fact.partition >= 0 &&
+        f->fact.partition < topic->metadata->n_partitions &&
         topic->metadata->partitions[f->fact.partition].leader_id >= 0) {
         return text_of("a leader has just been elected");
     }

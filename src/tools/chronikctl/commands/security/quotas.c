@@ -92,7 +92,7 @@ static bool quota_read_entity(struct ctl *ctl, struct quota_entity *ret_entity)
 static void quota_put_value(struct ctl *ctl, size_t limit, double value)
 {
     if (LIMITS[limit].is_bytes) {
-        output_number(&ctl->output, value > 0 ? (int64_t)value : -1);
+        output_number(&ctl->output, value > 0 ? units_round(value) : -1);
     } else {
         const char *unit = LIMITS[limit].kind == QUOTA_TIME ? "%" : "";
         output_text(&ctl->output,

@@ -91,7 +91,7 @@ bool kept_gaps_check(struct ctl *ctl, const struct stray_rows *all, const struct
         while (run.rows + run.n < rows + n && run.rows[run.n].log.partition <= run.partition) {
             run.n++;
         }
-        bool is_live = run.partition < n_live;
+        bool is_live = run.partition >= 0 && run.partition < n_live;
         int64_t start = is_live ? live->stats[run.partition].start : -1;
         is_complete &= kept_run_joins(&run, start);
         is_complete &=

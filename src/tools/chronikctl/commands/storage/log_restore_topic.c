@@ -287,7 +287,8 @@ static void log_restore_prefer(const struct log_restore *r, const struct stray_r
 {
     struct admin *admin = &r->ctl->admin;
     const struct metadata_response_partition *p = log_restore_describe(r, row->log.partition);
-    if (p == NULL || admin_lacks(admin, ACL_ALTER) || p->replica_nodes[0] == row->node) {
+    if (p == NULL || p->n_replica_nodes == 0 || admin_lacks(admin, ACL_ALTER) ||
+        p->replica_nodes[0] == row->node) {
         return;
     }
     struct move move = { .topic = r->name, .partition = p->partition_index, .n_nodes = 1 };

@@ -223,7 +223,8 @@ static void partition_put_elected(struct ctl *ctl, const struct topics *topics, 
                                   const struct elect_leaders_response_partition *p)
 {
     const struct topic *topic = topics_find(topics, name);
-    bool is_there = topic != NULL && p->partition_id < topic->metadata->n_partitions;
+    bool is_there =
+        topic != NULL && p->partition_id >= 0 && p->partition_id < topic->metadata->n_partitions;
     if (p->error != KAFKA_NONE && p->error != KAFKA_ELECTION_NOT_NEEDED) {
         ctl_refused(ctl, "partition",
                     arena_printf(&ctl->admin.arena, "%.*s-%d", TEXT_ARG(name), p->partition_id),
