@@ -40,3 +40,21 @@ chronik_fuzz(sasl WITH lone_broker.c USES sim_world)
 chronik_fuzz(tls USES chronik_server)
 target_link_libraries(tls_fuzz PRIVATE PkgConfig::SSL)
 chronik_fuzz(yaml USES chronik_ctl)
+
+# These targets run the tools in the simulator (site.h).
+add_library(fuzz_site OBJECT site.c tamper.c tool_main.c workstation.c)
+target_link_libraries(fuzz_site PUBLIC sim_world chronik_ctl chronik_kafka chronik_console
+                      PkgConfig::JANSSON PkgConfig::SSL)
+foreach(function arena_zalloc_array frame_parse_response http_client_free http_client_new
+                 http_client_send loop_free loop_new loop_run tls_client vasprintf
+                 __sanitizer_cov_8bit_counters_init)
+  target_link_options(fuzz_site INTERFACE -Wl,--wrap=${function})
+endforeach()
+chronik_fuzz(answers USES fuzz_site sim_world)
+chronik_fuzz(console USES fuzz_site sim_world)
+
+# The broker has functions of these names too, and only these targets link both programs.
+target_compile_definitions(chronik_client PUBLIC member_new=tool_member_new
+                           member_free=tool_member_free)
+target_compile_definitions(chronik_admin PUBLIC groups_find=tool_groups_find)
+target_compile_definitions(chronik_console PUBLIC session_new=tool_session_new)
