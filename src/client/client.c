@@ -562,7 +562,7 @@ const char *client_login_problem(const struct client *client)
 bool client_error_is_final(int error)
 {
     return error == -EACCES || error == -ENOKEY || error == -EPROTONOSUPPORT ||
-           error == -ENAMETOOLONG;
+           error == -ENAMETOOLONG || error == -ENODATA;
 }
 
 const char *client_error_text(int error)
@@ -582,6 +582,8 @@ const char *client_error_text(int error)
         return "the answer is too large";
     case -ENAMETOOLONG:
         return "a name or a setting exceeds 32,767 bytes, or all together exceed 64 MiB";
+    case -ENODATA:
+        return "the request needs a value that an earlier response has left out";
     case -ENOKEY:
         return "the Kerberos or OAuth login failed";
     case -EREMOTEIO:

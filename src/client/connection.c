@@ -140,50 +140,60 @@ static int16_t connection_version(const struct connection *c, const struct clien
     return highest >= lowest ? highest : -1;
 }
 
-/* Returns true if each string fits its length field, and all strings together fit `*room`. The
- * strings come from users, whereas the encoder treats a longer string as a bug. */
-static bool connection_strings_fit(const struct wire_struct *s, int16_t version, const char *body,
+/* Checks the values that come from users and from brokers' responses, since the encoder treats an
+ * invalid value as a bug. Returns -ENODATA for a null that the version does not allow, and
+ * -ENAMETOOLONG unless each string fits its length field and all strings together fit `*room`. */
+static int connection_check_values(const struct wire_struct *s, int16_t version, const char *body,
                                    size_t *room)
 {
-    bool fits = true;
-    for (unsigned k = 0; k < s->n_fields; k++) {
+    int error = 0;
+    for (unsigned k = 0; error == 0 && k < s->n_fields; k++) {
         const struct wire_field *f = &s->fields[k];
         uint8_t kind = f->kind == WIRE_ARRAY ? f->element : f->kind;
+        int if_null = version >= f->nullable_since && version <= f->nullable_until ? 0 : -ENODATA;
         const char *items = body + f->offset;
         int32_t n = 1;
-        if (version < f->since || version > f->until ||
-            (kind != WIRE_STRING && kind != WIRE_STRUCT)) {
+        if (version < f->since || version > f->until) {
             continue;
         }
         if (f->kind == WIRE_ARRAY) {
             memcpy(&n, body + f->count_offset, sizeof n);
+            error = n < 0 ? if_null : 0;
         }
         if (f->kind == WIRE_ARRAY ||
             (kind == WIRE_STRUCT && f->nullable_since <= f->nullable_until)) {
             memcpy(&items, body + f->offset, sizeof items);
             n = items != NULL ? n : 0;
         }
-        for (int32_t i = 0; fits && i < n; i++) {
+        for (int32_t i = 0; error == 0 && i < n; i++) {
             if (kind == WIRE_STRUCT) {
-                fits =
-                    connection_strings_fit(f->of, version, items + (size_t)i * f->of->size, room);
-            } else {
-                size_t len = ((const struct text *)(const void *)items)[i].len;
-                fits = len <= min_u64(*room, INT16_MAX);
-                *room -= fits ? len : 0;
+                error =
+                    connection_check_values(f->of, version, items + (size_t)i * f->of->size, room);
+            } else if (kind == WIRE_BYTES) {
+                error = ((const struct bytes *)(const void *)items)[i].data == NULL ? if_null : 0;
+            } else if (kind == WIRE_STRING) {
+                struct text text = ((const struct text *)(const void *)items)[i];
+                if (text.len > min_u64(*room, INT16_MAX)) {
+                    return -ENAMETOOLONG;
+                }
+                *room -= text.len;
+                error = text.data == NULL ? if_null : 0;
             }
         }
     }
-    return fits;
+    return error;
 }
 
 static void connection_send_call(struct connection *c, struct client_call *call)
 {
     int16_t version = connection_version(c, call);
     size_t room = STRINGS_MAX;
-    if (version < 0 || !connection_strings_fit(call->api->request, version, call->request, &room)) {
+    int error = version < 0
+                    ? -EPROTONOSUPPORT
+                    : connection_check_values(call->api->request, version, call->request, &room);
+    if (error != 0) {
         list_remove(&call->link);
-        client_refuse(call, version < 0 ? -EPROTONOSUPPORT : -ENAMETOOLONG);
+        client_refuse(call, error);
     } else {
         connection_send(c, call, version);
     }

@@ -170,7 +170,8 @@ static void shell_fail_call(struct shell *shell, const struct client_call *call)
         shell_fail(shell, CTL_DENIED,
                    "%s: check user, password and sasl.mechanism in the file of --command-config",
                    client_call_error_text(call));
-    } else if (call->error == -EPROTONOSUPPORT || call->error == -EMSGSIZE) {
+    } else if (call->error == -EPROTONOSUPPORT || call->error == -EMSGSIZE ||
+               call->error == -ENODATA) {
         shell_fail(shell, CTL_FAILED, "the request failed: %s", client_error_text(call->error));
     } else {
         shell_fail_unreachable(shell);

@@ -103,6 +103,29 @@ static void an_unsupported_request_is_not_sent(void **state)
     end(&s);
 }
 
+static void a_null_that_the_request_forbids_is_not_sent(void **state)
+{
+    (void)state;
+    struct fixture s;
+    struct text name = TEXT_NULL;
+    const struct describe_groups_request requests[] = { { .groups = &name, .n_groups = 1 },
+                                                        { .n_groups = -1 } };
+    begin(&s, 1, NULL, PATIENT_MS);
+    for (size_t i = 0; i < countof(requests); i++) {
+        struct client_call call = {
+            .api = &wire_describe_groups,
+            .request = &requests[i],
+            .node = CLIENT_ANY,
+            .arena = &s.arena,
+        };
+        client_begin(s.client, &call);
+        client_wait(s.client);
+        assert_int_equal(call.error, -ENODATA);
+    }
+    assert_int_equal(s.fakes.of->n_asked[wire_describe_groups.key], 0);
+    end(&s);
+}
+
 /* ---- whom to ask ------------------------------------------------------------------------------*/
 
 /* A port that is taken, and refuses connections. */
@@ -472,6 +495,7 @@ int main(void)
         cmocka_unit_test(the_newest_version_that_both_know_is_used),
         cmocka_unit_test(an_old_broker_gets_its_own_version),
         cmocka_unit_test(an_unsupported_request_is_not_sent),
+        cmocka_unit_test(a_null_that_the_request_forbids_is_not_sent),
         cmocka_unit_test(a_broker_that_refuses_is_passed_over),
         cmocka_unit_test(a_call_fails_at_once_if_every_broker_refuses),
         cmocka_unit_test(a_certain_node_is_found_by_its_id),
