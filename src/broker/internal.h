@@ -191,6 +191,9 @@ void broker_fail(struct broker *broker, int exit_code);
 /* Logs that a write to the data directory failed with -errno, and begins to stop. */
 void broker_fail_write(struct broker *broker, int error);
 
+/* Logs and counts a displaced connection of an HTTP listener. `arg` is the broker. */
+void admin_note_displaced(void *arg, const struct net_address *peer, bool was_idle);
+
 /* Averages of the last minutes (admin.c). */
 struct broker_load {
     double loop_busy;    /* part of the time, 0 to 1 */

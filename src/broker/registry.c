@@ -454,6 +454,7 @@ void registry_listener_open(struct broker *broker)
     }
     listener->options = &broker->options->listeners[last];
     listener->http = http_server_new(broker->loop, &options);
+    http_on_displacement(listener->http, admin_note_displaced);
     list_init(&listener->waiting);
     server_pass_to_http(broker->server, listener->options->name, listener->http);
     coord_wake(&broker->coord, COORD_REGISTRY);

@@ -8,8 +8,8 @@
  *   read and dropped first, since many clients read nothing before they have sent all of it.
  * - A client goes silent: every state that waits for the client has a deadline, which starts again
  *   whenever bytes are received or sent.
- * - There are too many connections: the connection that has been silent longest is closed, so
- *   probes and monitoring are still served.
+ * - There are too many connections: the longest idle connection is closed. If none is idle, the
+ *   longest silent connection is closed, so that unfinished requests cannot keep probes out.
  * - There are too many bytes in large messages: the connection that has been in its state longest
  *   is closed. */
 #include <chronik/http/server.h>
@@ -60,6 +60,7 @@ struct http_server {
     struct http_options options;
     struct list conns; /* by time in their current state, longest first */
     unsigned n_conns;
+    http_displaced *report; /* or NULL */
 };
 
 struct http_conn {
@@ -77,6 +78,7 @@ struct http_conn {
     struct loop_task next;
     size_t reply_bytes;    /* held until the stream's queue is empty */
     uint64_t discard_left; /* bytes */
+    bool is_between_requests;
     bool half_closed;
     bool needs_tls, has_tls;
     bool in_parts;           /* the head of the reply is sent */
@@ -170,6 +172,19 @@ static void http_give_up(struct http_conn *c)
     }
 }
 
+static bool http_is_idle(const struct http_conn *c)
+{
+    return c->is_between_requests && stream_queued(c->stream) == 0;
+}
+
+static void http_displace(struct http_conn *c)
+{
+    if (c->server->report != NULL) {
+        c->server->report(c->server->options.arg, stream_peer(c->stream), http_is_idle(c));
+    }
+    http_give_up(c);
+}
+
 static void http_timed_out(struct timer *timer)
 {
     struct http_conn *c = container_of(timer, struct http_conn, deadline);
@@ -183,6 +198,7 @@ static void http_timed_out(struct timer *timer)
 static void http_read_next(struct http_conn *c)
 {
     http_enter(c, CONN_READING, IDLE_S);
+    c->is_between_requests = c->pipelined.len == 0;
     if (c->pipelined.len > 0) {
         loop_defer(c->server->loop, LOOP_NEXT, &c->next);
     } else {
@@ -336,7 +352,7 @@ static void http_limit_memory(struct http_conn *grown)
         bool waits = c->state != CONN_HANDLING || c->more != NULL;
         if (bytes > server->options.memory_bytes && waits && http_large_bytes(c) > 0) {
             bytes -= http_large_bytes(c);
-            http_give_up(c);
+            http_displace(c);
         }
     }
 }
@@ -449,6 +465,7 @@ static size_t http_parse(struct http_conn *c, struct bytes data)
     struct http_parser *parser = &c->parser;
     bool had_head = parser->state > HTTP_FIELDS;
     check(c->state == CONN_READING);
+    c->is_between_requests = false;
     http_set_deadline(c, c->server->options.request_s);
     size_t len = http_parser_feed(parser, data);
     if (parser->state == HTTP_INVALID) {
@@ -589,21 +606,26 @@ static const struct stream_handler HTTP_STREAM = {
     .is_budgeted = true,
 };
 
+static bool http_is_quieter(const struct http_conn *a, const struct http_conn *b)
+{
+    return http_is_idle(a) != http_is_idle(b) ? http_is_idle(a)
+                                              : a->silent_since_ns < b->silent_since_ns;
+}
+
 /* Returns false if all connections wait for the handler. */
 static bool http_evict(struct http_server *server)
 {
     struct http_conn *quietest = NULL;
     list_each (it, &server->conns) {
         struct http_conn *c = container_of(it, struct http_conn, link);
-        if (c->state != CONN_HANDLING &&
-            (quietest == NULL || c->silent_since_ns < quietest->silent_since_ns)) {
+        if (c->state != CONN_HANDLING && (quietest == NULL || http_is_quieter(c, quietest))) {
             quietest = c;
         }
     }
     if (quietest == NULL) {
         return false;
     }
-    http_drop(quietest);
+    http_displace(quietest);
     return true;
 }
 
@@ -641,6 +663,11 @@ struct http_server *http_server_new(struct loop *loop, const struct http_options
     *server = (struct http_server){ .loop = loop, .options = *options };
     list_init(&server->conns);
     return server;
+}
+
+void http_on_displacement(struct http_server *server, http_displaced *report)
+{
+    server->report = report;
 }
 
 int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_body,

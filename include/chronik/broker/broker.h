@@ -95,6 +95,10 @@ struct broker {
     struct metrics cluster_metrics; /* of `peers` and `meta`, which a rejoin recreates */
     struct meta_metrics_cache meta_metrics;
     struct health health;
+    struct {
+        uint64_t idle_total, active_total;
+        struct diag_limit log_limit;
+    } http_displaced; /* connections of both HTTP listeners */
     struct http_server *http;
     struct timer http_retry;           /* while the default port is in use */
     struct list scrapes;               /* responses to /metrics that are being written */

@@ -31,7 +31,7 @@ struct http_options {
     void *arg;
     size_t max_body;
     uint64_t memory_bytes;    /* for large bodies and unread replies; one reply may be larger */
-    unsigned max_connections; /* beyond them, the longest silent connection is closed */
+    unsigned max_connections; /* beyond them, a connection is displaced */
     unsigned request_s;       /* the longest silence within a request, or before the first */
     const char *methods;      /* for the Allow header */
     /* Optional: rewrites the line of text with which the server itself refuses a request. */
@@ -40,6 +40,11 @@ struct http_options {
 
 /* Returns a server for the connections that http_accept() gives it. */
 struct http_server *http_server_new(struct loop *loop, const struct http_options *options);
+
+/* Calls `report`, with the handler's argument, for each connection that is closed to make room for
+ * other connections. `was_idle`: the connection was between two requests. */
+typedef void http_displaced(void *arg, const struct net_address *peer, bool was_idle);
+void http_on_displacement(struct http_server *server, http_displaced *report);
 
 /* Takes an accepted stream. With `tls`, a client that speaks plain HTTP is told to use https. */
 void http_accept(struct http_server *server, struct stream *stream, struct tls *tls);

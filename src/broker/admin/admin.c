@@ -231,12 +231,30 @@ static void admin_collect_build(struct buf *out, void *arg)
     free(labels);
 }
 
+void admin_note_displaced(void *arg, const struct net_address *peer, bool was_idle)
+{
+    enum { LOG_AGAIN_S = 10 };
+    struct broker *broker = arg;
+    char address[NET_ADDRESS_TEXT];
+    uint32_t n_suppressed;
+    broker->http_displaced.idle_total += was_idle;
+    broker->http_displaced.active_total += !was_idle;
+    if (diag_allow(&broker->http_displaced.log_limit, loop_now_ns(broker->loop),
+                   LOG_AGAIN_S * NS_PER_S, &n_suppressed)) {
+        diag_warn(broker->diag, DIAG_BROKER,
+                  "an %s HTTP connection was displaced, because its listener is full; look for a "
+                  "client that leaks connections address=%s not_shown=%u",
+                  was_idle ? "idle" : "active", net_format_ip(peer, address), n_suppressed);
+    }
+}
+
 static int admin_listen(struct broker *broker)
 {
     const char *host = broker->options->admin_host;
     int error = http_serve(broker->loop, host, broker->options->admin_port, 0, admin_route, broker,
                            &broker->http);
     if (error == 0) {
+        http_on_displacement(broker->http, admin_note_displaced);
         diag_info(broker->diag, DIAG_BROKER, "listening for HTTP at=%s:%u", host[0] ? host : "*",
                   http_port(broker->http));
     }
@@ -282,6 +300,11 @@ int admin_open(struct broker *broker)
     metrics_counter(&broker->metrics, "chronikd_log_lines_dropped_total",
                     "Log messages dropped because standard error was not being read.", "",
                     &broker->diag->dropped);
+    metrics_counter(&broker->metrics, "chronikd_http_connections_displaced_total",
+                    "HTTP connections closed to make room for other clients, by their state.",
+                    "state=\"idle\"", &broker->http_displaced.idle_total);
+    metrics_counter(&broker->metrics, "chronikd_http_connections_displaced_total", "",
+                    "state=\"active\"", &broker->http_displaced.active_total);
     if (options->admin_host == NULL) {
         return 0;
     }

@@ -5,6 +5,7 @@
  * rebinding, a foreign page has the origin that it requests, and is recognised by the host name. */
 #include "server.h"
 
+#include <chronik/base/json.h>
 #include <chronik/io/cidr.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
@@ -17,6 +18,7 @@ enum {
     ENDPOINT_CONNECTIONS = 1024, /* more than the tasks of dispatch.c can occupy */
     ENDPOINT_SILENCE_S = 10,
     ENDPOINT_RELOAD_S = 5,
+    ENDPOINT_LOG_AGAIN_S = 10,
 };
 
 /* Content-Security-Policy: only this origin, no inline scripts, no HTML from text. */
@@ -185,6 +187,30 @@ static void endpoint_accepted(void *arg, struct stream *stream)
     http_accept(console->http, stream, console->tls);
 }
 
+static void endpoint_log_displaced(void *arg, const struct net_address *peer, bool was_idle)
+{
+    struct console *console = arg;
+    char address[NET_ADDRESS_TEXT];
+    struct buf line = { 0 };
+    struct json_writer w = { .out = &line };
+    uint32_t n_suppressed;
+    console->n_displaced++;
+    if (!diag_allow(&console->displaced_limit, loop_now_ns(console->loop),
+                    ENDPOINT_LOG_AGAIN_S * NS_PER_S, &n_suppressed)) {
+        return;
+    }
+    json_begin_object(&w, NULL);
+    json_put_int(&w, "timestamp_ms", loop_wall_ms(console->loop));
+    json_put_string(&w, "event", "connection-displaced");
+    json_put_text(&w, "user", TEXT_NULL);
+    json_put_string(&w, "address", net_format_ip(peer, address));
+    json_put_bool(&w, "idle", was_idle);
+    json_put_int(&w, "total", console->n_displaced);
+    json_end_object(&w);
+    shell_note(console->shell, "%.*s", (int)line.len, (char *)line.data);
+    buf_release(&line);
+}
+
 bool endpoint_open(struct console *console, http_handler *handler)
 {
     const struct console_options *options = console->options;
@@ -211,6 +237,7 @@ bool endpoint_open(struct console *console, http_handler *handler)
         .methods = "GET, HEAD, POST",
     };
     console->http = http_server_new(console->loop, &http);
+    http_on_displacement(console->http, endpoint_log_displaced);
     buf_printf(&console->shell->out, strchr(host, ':') != NULL ? "%s://[%s]:%u/" : "%s://%s:%u/",
                console->tls != NULL ? "https" : "http", host, listener_port(console->listener));
     return true;

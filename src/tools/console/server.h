@@ -5,6 +5,7 @@
 #include "console.h"
 #include "oidc.h"
 
+#include <chronik/base/diag.h>
 #include <chronik/http/server.h>
 
 enum {
@@ -21,6 +22,8 @@ struct console {
 
     /* endpoint.c */
     struct http_server *http;
+    int64_t n_displaced; /* connections */
+    struct diag_limit displaced_limit;
     struct listener *listener;
     struct tls *tls; /* NULL: plain HTTP */
     uint64_t tls_reload_ns;
