@@ -10,7 +10,7 @@ enum { STORE_CHAIN_MAX = 16 }; /* certificates; Java's clients accept ten at mos
 /* ---- passwords --------------------------------------------------------------------------------*/
 
 /* Adds a password as it is and, unless it is ASCII, as Kafka reads it: its properties files are in
- * ISO 8859-1. */
+ * ISO 8859-1. A final line break may stem from `echo`, so both forms are also added without it. */
 static void store_add_password(struct passwords *to, struct text password, struct buf *converted)
 {
     char *begin = buf_reserve(converted, password.len * UTF8_MAX), *end = begin;
@@ -18,9 +18,14 @@ static void store_add_password(struct passwords *to, struct text password, struc
         end = utf8_put(end, (uint8_t)password.data[i]);
     }
     converted->len = (size_t)(end - begin);
-    to->items[to->n++] = password;
-    if (converted->len != password.len) {
-        to->items[to->n++] = text_part(begin, converted->len);
+    const struct text forms[] = { password, text_part(begin, converted->len) };
+    size_t n_forms = converted->len != password.len ? 2 : 1;
+    for (size_t i = 0; i < n_forms; i++) {
+        struct text rest = forms[i], line = text_cut_line(&rest);
+        to->items[to->n++] = forms[i];
+        if (line.len < forms[i].len && rest.len == 0) {
+            to->items[to->n++] = line;
+        }
     }
 }
 

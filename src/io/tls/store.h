@@ -14,7 +14,7 @@ enum {
 
 /* The byte strings that a configured password may stand for, in the order to try them. */
 struct passwords {
-    struct text items[4];
+    struct text items[8];
     unsigned n;
 };
 

@@ -149,7 +149,9 @@ void config_document(struct buf *out)
         "In the properties file and the environment, a value may contain references. `${env:NAME}` "
         "stands for an environment variable, `${file:PATH:KEY}` for an entry of another properties "
         "file, and `${dir:PATH:FILE}` for the contents of a file. A variable or file with only one "
-        "line loses its final line break. The node resolves references at "
+        "line loses its final line break. In the files of the tools, `sasl.password` and "
+        "`basic.auth.user.info` keep the line break, with a warning, and the passwords of "
+        "keystores are tried in both forms. The node resolves references at "
         "startup. Log messages and `--print-config` never show the resolved values.\n\n"
         "## Topics\n\n");
     write_table(CONFIG_TOPIC, NULL, out);

@@ -163,6 +163,7 @@ struct cluster_choice ctl_cluster(const struct ctl *ctl)
         .brokers = args_value(&ctl->args, FLAG_BOOTSTRAP_SERVER),
         .file = args_value(&ctl->args, FLAG_COMMAND_CONFIG),
         .profile = args_value(&ctl->args, FLAG_PROFILE),
+        .content = ctl->shell.settings,
     };
 }
 

@@ -245,6 +245,7 @@ static struct shell *interpreter_open(struct shell *parent, struct buf *errors)
     state->platform = *parent->platform;
     state->platform.has_terminal = state->platform.is_screen = false;
     state->ctl.args = container_of(parent, struct ctl, shell)->args;
+    state->ctl.shell.settings = arena_text(&state->ctl.shell.line, parent->settings);
     if (!ctl_open(&state->ctl)) {
         interpreter_close(&state->ctl.shell);
         return NULL;

@@ -119,7 +119,7 @@ static void console_route(void *arg, struct http_request *request)
 
 /* ---- life -------------------------------------------------------------------------------------*/
 
-/* Opens all sessions now, because the profile may name another cluster later. */
+/* Opens all sessions now, because the files that the profile names may change later. */
 static void console_admit_owner(struct console *console)
 {
     struct visitor *owner = visitor_new(console);
@@ -129,7 +129,7 @@ static void console_admit_owner(struct console *console)
         if (session == NULL) {
             buf_clear(&console->shell->out);
             shell_fail(console->shell, CTL_MISCONFIGURED,
-                       "the profile has changed, or can be read only once: give the console a "
+                       "a file that the profile names has changed, or can be read only once: use a "
                        "regular file");
             console->shell->platform->quit(CTL_MISCONFIGURED);
         }

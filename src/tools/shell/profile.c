@@ -67,14 +67,28 @@ static const char *profile_provider(void *arg, const char *name)
                               : NULL;
 }
 
+/* Returns true if a final line break may be a part of the setting's value: the account or the
+ * keystore may have been created from the same variable or file. A client secret cannot contain a
+ * line break (RFC 6749, A.2). */
+static bool profile_is_password(struct text name)
+{
+    static const char *const ENDINGS[] = { ".password", ".user.info" };
+    for (size_t i = 0; i < countof(ENDINGS); i++) {
+        size_t len = strlen(ENDINGS[i]);
+        if (name.len > len && profile_is(text_part(name.data + name.len - len, len), ENDINGS[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Expands the references in a setting's value; on failure `*why` has the reason. */
 static struct text profile_resolve(struct shell *shell, struct text content, struct text name,
                                    struct text value, struct text *why)
 {
     struct profile_source source = { shell, content };
-    /* The password-env of a resource file can create a password that ends in a line break. */
     const struct references refs = { profile_environment, profile_provider, &source,
-                                     .keeps_line_break = profile_is(name, "sasl.password") };
+                                     .keeps_line_break = profile_is_password(name) };
     struct buf resolved = { 0 };
     bool ok = references_resolve(&refs, value, &resolved);
     struct text result = arena_text(&shell->line, text_part((char *)resolved.data, resolved.len));
@@ -225,28 +239,29 @@ static struct text profile_check(struct shell *shell, struct profile *p, struct 
     return why;
 }
 
-/* The settings of a file; false: it cannot be read. */
-static int profile_load_file(struct shell *shell, const char *path, struct profile *to)
+static int profile_load_file(struct shell *shell, const char *path, struct text *ret_content)
 {
     struct buf content = { 0 };
     int error = file_load(path, PROFILE_MAX, &content);
-    encoding_to_utf8(&content);
-    struct text text = arena_text(&shell->line, text_part((char *)content.data, content.len));
-    buf_release(&content);
     if (error == 0) {
-        profile_take(shell, text, to);
+        encoding_to_utf8(&content);
+        *ret_content = arena_text(&shell->line, text_part((char *)content.data, content.len));
     }
+    buf_release(&content);
     return error;
 }
 
-static bool profile_load(struct shell *shell, const char *path, struct client_options *to)
+/* `content` null: the file was not read yet. */
+static bool profile_load(struct shell *shell, const char *path, struct text content,
+                         struct client_options *to)
 {
     struct profile profile = { .bootstrap = text_of("") };
-    int error = profile_load_file(shell, path, &profile);
+    int error = content.data == NULL ? profile_load_file(shell, path, &content) : 0;
     if (error != 0) {
         shell_fail(shell, CTL_MISCONFIGURED, "%s: %s", path, strerror(-error));
         return false;
     }
+    profile_take(shell, arena_text(&shell->line, content), &profile);
     shell->has_broken_reference = false;
     profile_warn_of_placeholders(shell, path, profile.all);
     struct text why = profile_check(shell, &profile, &to->login);
@@ -279,25 +294,37 @@ struct text profile_setting_in(struct shell *shell, struct text content, const c
 struct text profile_lookup(struct shell *shell, struct text content, const char *name,
                            struct text *why)
 {
-    return profile_resolve(shell, content, text_of(name), profile_written(shell, content, name),
-                           why);
+    struct text value =
+        profile_resolve(shell, content, text_of(name), profile_written(shell, content, name), why);
+    /* A keystore is tried both with and without the line break. */
+    if (profile_is_password(text_of(name)) && strstr(name, "ssl.") == NULL) {
+        profile_warn_of_line_break(shell, name, value);
+    }
+    return value;
 }
 
-bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary)
+struct profile_summary profile_summarize_content(struct shell *shell, struct text content)
 {
     struct profile profile = { .bootstrap = TEXT_NULL };
     struct jaas jaas;
     struct text why;
-    if (profile_load_file(shell, path, &profile) != 0) {
-        return false;
-    }
+    profile_take(shell, content, &profile);
     if (profile.user.len == 0 && profile.jaas.len > 0 &&
         jaas_read(profile.jaas, &shell->line, &jaas, &why)) {
         profile.user =
             jaas_option(&jaas, text_is(jaas.module, JAAS_KERBEROS) ? "principal" : "username");
     }
-    *ret_summary = (struct profile_summary){ profile.bootstrap, profile.protocol, profile.user,
-                                             profile.tls[TLS_TRUSTSTORE_LOCATION] };
+    return (struct profile_summary){ profile.bootstrap, profile.protocol, profile.user,
+                                     profile.tls[TLS_TRUSTSTORE_LOCATION], content };
+}
+
+bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary)
+{
+    struct text content = TEXT_NULL;
+    if (profile_load_file(shell, path, &content) != 0) {
+        return false;
+    }
+    *ret_summary = profile_summarize_content(shell, content);
     return true;
 }
 
@@ -410,7 +437,7 @@ bool profile_read(struct shell *shell, const struct cluster_choice *choice,
     to->bootstrap = text_of(variable != NULL ? variable : PROFILE_BOOTSTRAP);
     shell->protocol = text_of("PLAINTEXT");
     if (!profile_find(shell, choice, variable != NULL, &path) ||
-        (path != NULL && !profile_load(shell, path, to))) {
+        (path != NULL && !profile_load(shell, path, choice->content, to))) {
         return false;
     }
     if (given != NULL) {

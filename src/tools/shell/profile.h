@@ -48,8 +48,12 @@ void profile_warn_of_line_break(struct shell *shell, const char *source, struct 
 /* Reads these settings of a file. Returns false if it is unreadable. */
 struct profile_summary {
     struct text bootstrap, protocol, user, truststore; /* null: not set */
+    struct text content;                               /* of the file */
 };
 bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary);
+
+/* Like profile_summarize(), for the text of a file. */
+struct profile_summary profile_summarize_content(struct shell *shell, struct text content);
 
 /* Like profile_summarize(), for the settings that apply if the command line names no cluster. An
  * invalid name of a profile is reported. */

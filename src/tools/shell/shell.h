@@ -116,6 +116,7 @@ void shell_release(struct shell *shell);
 /* How a command line names the cluster. Each may be NULL; profile.c has the precedence. */
 struct cluster_choice {
     const char *brokers, *file, *profile;
+    struct text content; /* of the file if it was read before, since a pipe can be read only once */
 };
 
 /* Reads the profile, and connects the admin library. Returns false after reporting a failure. */

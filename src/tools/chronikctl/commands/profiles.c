@@ -140,15 +140,16 @@ static bool profile_write(struct ctl *ctl, const char *path)
     const char *secret = args_value(&ctl->args, FLAG_PASSWORD_FILE);
     struct client_file file = { .protocol = text_of(user != NULL ? "SASL_SSL" : "PLAINTEXT"),
                                 .mechanism = SASL_SCRAM_512 };
-    struct profile_summary summary = { .protocol = TEXT_NULL };
     struct buf content = { 0 };
     int error = from != NULL ? file_load(from, PROFILE_MAX, &content) : 0;
-    if (error != 0 || (from != NULL && !profile_summarize(&ctl->shell, from, &summary))) {
+    if (error != 0) {
         ctl_fail(ctl, CTL_MISCONFIGURED, "%s: %s", from, strerror(-error));
         buf_release(&content);
         return false;
     }
     encoding_to_utf8(&content);
+    const struct profile_summary summary =
+        profile_summarize_content(&ctl->shell, text_part((char *)content.data, content.len));
     file.protocol = summary.protocol.len > 0 ? summary.protocol : file.protocol;
     const char *variable = ctl->shell.platform->variable("CHRONIK_BROKERS");
     file.servers = brokers != NULL             ? text_of(brokers)

@@ -82,6 +82,7 @@ static bool source_connect(struct mirror_source *source, const char *file,
     struct profile_summary summary = { .bootstrap = TEXT_NULL };
     int64_t timeout_ms = SOURCE_TIMEOUT_MS;
     bool is_unreadable = file != NULL && !profile_summarize(&source->shell, file, &summary);
+    choice.content = summary.content;
     if (choice.brokers == NULL && summary.bootstrap.len == 0 && !is_unreadable) {
         if (mirror == NULL) {
             ctl_fail(ctl, CTL_USAGE, "name the source: --from HOST:PORT");
