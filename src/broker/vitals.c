@@ -284,6 +284,10 @@ static void vitals_sample(struct timer *timer)
     vitals.lacks_keys =
         keyless != NULL && (issuer_status(keyless).problem != NULL ||
                             now_ns >= broker->started_ns + fencing_session_ns(broker));
+    vitals.omits_keys = true;
+    for (unsigned i = 0; i < broker->options->n_listeners; i++) {
+        vitals.omits_keys &= broker->login_rules[i].issuer == NULL;
+    }
     meta_note_vitals(broker->meta, &vitals);
 
     if (now_ns - meter->second_ns >= NS_PER_S) {

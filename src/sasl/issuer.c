@@ -1,8 +1,10 @@
 /* The keys of an issuer, kept up to date: read at the start, every hour, and when a token names an
  * unknown key. After a failure the retries back off.
  *
- * The file of saved keys has their URL in its first line, and then the downloaded document. It is
- * only a cache: a file that is damaged, or belongs to another URL, is ignored. */
+ * The file of saved keys has the line "SOURCE TIME", and then the downloaded document. SOURCE is
+ * from struct issuer_config, and TIME is the download's Unix time in seconds. The keys may have
+ * been withdrawn since, so they serve only if the first download fails. The file is only a cache:
+ * it is ignored if it is damaged, too old, or from another source. */
 #include <chronik/base/backoff.h>
 #include <chronik/sasl/issuer.h>
 
@@ -16,6 +18,8 @@ enum {
     KEYS_MAX = 1 << 20, /* bytes */
     LOG_AGAIN_S = 60,
     RETRY_DOUBLINGS_MAX = 20,
+    SAVED_AGE_MAX_S = 30 * 24 * 3600,
+    SAVED_STEP_S = 3600, /* TIME is rounded down, so that clients cannot cause many writes */
 };
 
 struct issuer_keys {
@@ -43,8 +47,10 @@ struct issuer {
 
     char *saved_path;
     struct buf saved;   /* the file's content; a running job owns it */
-    struct buf unsaved; /* the file's next content, or empty */
-    bool may_save;
+    struct buf unsaved; /* the file's next content; empty: the file is removed */
+    bool has_unsaved, may_save;
+    struct jwk_set *fallback; /* the saved keys, during the first download */
+    int64_t started_s;
 };
 
 static void issuer_read(struct issuer *issuer);
@@ -52,6 +58,7 @@ static void issuer_read(struct issuer *issuer);
 static void issuer_destroy(struct issuer *issuer)
 {
     jwk_set_free(issuer->job_keys);
+    jwk_set_free(issuer->fallback);
     buf_release(&issuer->saved);
     buf_release(&issuer->unsaved);
     free(issuer->saved_path);
@@ -125,9 +132,14 @@ struct issuer_status issuer_status(const struct issuer *issuer)
 static void issuer_run_load(struct job *job)
 {
     struct issuer *issuer = container_of(job, struct issuer, job);
-    if (file_load(issuer->saved_path, 2 * (size_t)KEYS_MAX, &issuer->saved) == 0) {
+    if (file_load(issuer->saved_path, 2 * (size_t)KEYS_MAX, &issuer->saved) == 0 &&
+        issuer->saved.len > 0) {
         struct text rest = text_part((char *)issuer->saved.data, issuer->saved.len);
-        if (rest.len > 0 && text_is(text_cut(&rest, '\n'), issuer->config->place)) {
+        struct text line = text_cut(&rest, '\n');
+        int64_t saved_s;
+        if (text_is(text_cut(&line, ' '), issuer->config->source) && text_to_i64(line, &saved_s) &&
+            saved_s > issuer->started_s - SAVED_AGE_MAX_S &&
+            saved_s < issuer->started_s + SAVED_AGE_MAX_S) {
             issuer->job_keys = jwk_set_read(rest, &issuer->job_problem);
         }
     }
@@ -138,9 +150,7 @@ static void issuer_loaded(struct job *job)
     struct jwk_set *set;
     struct issuer *issuer = issuer_end_job(job, &set);
     if (issuer != NULL) {
-        if (set != NULL) {
-            issuer_use_keys(issuer, set);
-        }
+        issuer->fallback = set;
         issuer->n_finished++;
         issuer_read(issuer);
     }
@@ -150,6 +160,10 @@ static void issuer_loaded(struct job *job)
 static void issuer_run_save(struct job *job)
 {
     struct issuer *issuer = container_of(job, struct issuer, job);
+    if (issuer->saved.len == 0) {
+        issuer->job_error = file_exists(issuer->saved_path) ? file_remove(issuer->saved_path) : 0;
+        return;
+    }
     issuer->job_error = file_replace_private(issuer->saved_path, buf_bytes(&issuer->saved));
     if (issuer->job_error != 0) {
         file_remove(issuer->saved_path);
@@ -162,15 +176,16 @@ static void issuer_saved(struct job *job);
 static void issuer_save(struct issuer *issuer)
 {
     struct buf *next = &issuer->unsaved, *saved = &issuer->saved;
-    if (!issuer->may_save || issuer->job_running || next->len == 0) {
+    if (!issuer->may_save || issuer->job_running || !issuer->has_unsaved) {
         return;
     }
-    if (next->len != saved->len || memcmp(next->data, saved->data, next->len) != 0) {
-        buf_clear(saved);
-        buf_put(saved, next->data, next->len);
+    if (!bytes_equal(buf_bytes(next), buf_bytes(saved))) {
+        buf_release(saved);
+        *saved = *next;
+        *next = (struct buf){ 0 };
         issuer_start_job(issuer, issuer_run_save, issuer_saved);
     }
-    buf_clear(next);
+    issuer->has_unsaved = false;
 }
 
 static void issuer_saved(struct job *job)
@@ -239,11 +254,20 @@ static void issuer_fetched(void *arg, struct text document, const char *problem)
     struct issuer *issuer = arg;
     issuer->get = NULL;
     struct jwk_set *set = problem == NULL ? jwk_set_read(document, &problem) : NULL;
-    if (set != NULL) {
+    if (set != NULL || problem == JWK_SET_UNUSABLE) {
+        int64_t now_s = loop_wall_ms(issuer->loop) / 1000;
         buf_clear(&issuer->unsaved);
-        buf_printf(&issuer->unsaved, "%s\n%.*s", issuer->config->place, TEXT_ARG(document));
+        if (set != NULL) {
+            buf_printf(&issuer->unsaved, "%s %lld\n%.*s", issuer->config->source,
+                       (long long)(now_s - now_s % SAVED_STEP_S), TEXT_ARG(document));
+        }
+        issuer->has_unsaved = true;
         issuer_save(issuer);
+        jwk_set_free(issuer->fallback);
+    } else if (issuer->fallback != NULL) {
+        issuer_use_keys(issuer, issuer->fallback);
     }
+    issuer->fallback = NULL;
     issuer_read_finished(issuer, set, problem);
 }
 
@@ -327,6 +351,7 @@ struct issuer *issuer_new(struct loop *loop, struct diag *diag, const struct iss
     timer_init(&issuer->next, loop, issuer_on_refresh_timer);
     if (issuer_is_remote(config)) {
         issuer->saved_path = mem_strdup(saved_path);
+        issuer->started_s = loop_wall_ms(loop) / 1000;
         issuer->n_begun++;
         issuer_start_job(issuer, issuer_run_load, issuer_loaded);
     } else {

@@ -92,6 +92,9 @@ static void jwk_set_add(struct jwk_set *set, const json_t *key)
     }
 }
 
+const char JWK_SET_UNUSABLE[] =
+    "it has no supported signing key: RSA of at least 2048 bits, EC or Ed25519";
+
 struct jwk_set *jwk_set_read(struct text json, const char **ret_why)
 {
     json_error_t error;
@@ -104,8 +107,7 @@ struct jwk_set *jwk_set_read(struct text json, const char **ret_why)
     }
     *ret_why = all == NULL            ? "it is no JSON"
                : !json_is_array(keys) ? "it has no list \"keys\", as a JSON Web Key Set has"
-                                      : "it has no supported signing key: RSA of "
-                                        "at least 2048 bits, EC or Ed25519";
+                                      : JWK_SET_UNUSABLE;
     json_decref(all);
     if (set->n == 0) {
         jwk_set_free(set);

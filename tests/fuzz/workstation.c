@@ -14,7 +14,7 @@
 #include <chronik/io/pool.h>
 #include <chronik/io/process.h>
 #include <chronik/io/thread.h>
-#include <chronik/io/tls_pem.h>
+#include <chronik/io/tls.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -142,14 +142,6 @@ struct tls *__wrap_tls_client(const struct text values[TLS_SETTINGS],
 {
     (void)values, (void)ret_problem;
     return tls_node();
-}
-
-bool tls_read_pem(const struct text values[TLS_SETTINGS], const struct tls *client,
-                  struct arena *arena, struct tls_pem *ret_pem, struct tls_problem *ret_problem)
-{
-    (void)values, (void)client, (void)arena, (void)ret_problem;
-    *ret_pem = (struct tls_pem){ .key = TEXT_NULL };
-    return true;
 }
 
 enum host_locality host_locality(const char *host)

@@ -105,9 +105,12 @@ class OAuthCluster(Fixture):
         return pathlib.Path(self.cluster[node].directory, "chronik-oauth-keys.SASL_SSL")
 
     def restart_with_wrong_url(self, node):
+        self.cluster[node].stop()
+        self.cluster[node].overrides[URL] = self.provider.url + "-mistyped"
+        self.launch_without_keys(node)
+
+    def launch_without_keys(self, node):
         broker = self.cluster[node]
-        broker.stop()
-        broker.overrides[URL] = self.provider.url + "-mistyped"
         broker.launch()
         wait_until(lambda: not broker.alive() or broker.serves() or
                    NO_KEYS in broker.get("/readyz")[1], 60, "the node has started")

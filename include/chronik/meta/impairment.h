@@ -80,6 +80,7 @@ struct vitals {
     bool has_saturated_peer; /* a slow follower lacks the capacity for this leader's load */
     int32_t saturated_peer;
     bool lacks_keys; /* a listener has no keys for OAuth tokens */
+    bool omits_keys; /* no listener needs keys, or the node's release does not report them */
 };
 
 #endif

@@ -13,6 +13,8 @@
 
 struct tls;
 
+enum { ISSUER_SOURCE_LEN = 32 };
+
 struct issuer_config {
     const struct forward_proxy *proxy;
     struct jwt_rules rules;
@@ -20,6 +22,8 @@ struct issuer_config {
     struct tls *tls;                 /* verifies that address; NULL: the keys are in a file */
     uint64_t refresh_ns;             /* between two reads */
     uint64_t retry_ns, retry_max_ns; /* after a failure, growing up to the maximum */
+    /* A hash of the address and of how it is reached, in hexadecimal digits. */
+    char source[2 * ISSUER_SOURCE_LEN + 1];
 };
 
 /* Returns true if the keys are at an address, not in a file. */

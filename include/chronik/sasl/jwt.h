@@ -18,7 +18,8 @@ enum { JWT_GROUPS_MAX = 1000 };
 struct jwk_set;
 
 /* Parses a key set. Keys that do not sign, or use an unknown algorithm, are skipped. Returns NULL,
- * and the reason in `*ret_why`, if none is left. */
+ * and the reason in `*ret_why`, if none is left: JWK_SET_UNUSABLE for a well-formed set. */
+extern const char JWK_SET_UNUSABLE[];
 struct jwk_set *jwk_set_read(struct text json, const char **ret_why);
 void jwk_set_free(struct jwk_set *set); /* NULL is allowed */
 

@@ -115,7 +115,7 @@ static void bearer_await_key(struct timer *timer)
     const struct issuer_status status = issuer_status(bearer->issuer);
     bool is_late = loop_now_ns(attempt->api->loop) >= bearer->until_ns;
     bool has_news = status.n_finished > bearer->n_consulted;
-    if (status.problem == NULL && has_news && !is_late) {
+    if (has_news && !is_late) { /* a failed read may have brought the saved keys */
         bearer_start(bearer);
     } else if (status.problem == NULL && !has_news && bearer->n_consulted > bearer->n_earlier) {
         bearer_end(bearer);

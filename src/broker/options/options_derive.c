@@ -5,7 +5,6 @@
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
 #include <chronik/io/process.h>
-#include <chronik/io/process.h>
 #include <chronik/meta/leader_racks.h>
 #include <chronik/meta/topic_policy.h>
 
@@ -189,16 +188,29 @@ static bool value_asks_for_protection(const char *value)
  * the nearest known name begins with `prefix`, or if it contains `part`. */
 static const struct guard_setting {
     const char *prefix, *part;
-    const char *subject; /* what the setting keeps out */
-    const char *advice;  /* unless the nearest name has the prefix; NULL: `prefix` */
-    bool is_switch;      /* only "required" and "true" turn the setting on */
+    const char *subject;  /* what the setting keeps out */
+    const char *advice;   /* unless the nearest name has the prefix; NULL: `prefix` */
+    bool is_switch;       /* only "required" and "true" turn the setting on */
+    const char *words[2]; /* a name with both words, in any order and case, is alike too */
 } GUARD_SETTINGS[] = {
     { "ssl.client.auth", "client.auth", .subject = "clients", .is_switch = true },
     { "authorizer.class.name", "authorizer.class", .subject = "clients" },
     { "chronik.oauth.groups.claim", "chronik.oauth.group", .subject = "clients" },
-    { "chronik.oauth.required.claims", "chronik.oauth.require", .subject = "clients" },
+    { "chronik.oauth.required.claims", "chronik.oauth.require", .subject = "clients",
+      .words = { "req", "claim" } },
+    { "chronik.oauth.required.claims", .subject = "clients",
+      .words = { "chronik.oauth", "claims" } },
     { TOPIC_POLICY_PREFIX, .subject = "topics", .advice = "a rule that the topic policy has" },
 };
+
+static bool guard_has_words(const struct guard_setting *guard, struct text name)
+{
+    char *terminated = text_dup(name);
+    bool has = guard->words[0] != NULL && strcasestr(terminated, guard->words[0]) != NULL &&
+               strcasestr(terminated, guard->words[1]) != NULL;
+    free(terminated);
+    return has;
+}
 
 bool options_refuse_unknown_guard(struct options *o, const char *where, struct text name,
                                   struct text value)
@@ -209,7 +221,7 @@ bool options_refuse_unknown_guard(struct options *o, const char *where, struct t
     for (size_t i = 0; i < countof(GUARD_SETTINGS) && value.len > 0; i++) {
         const struct guard_setting *guard = &GUARD_SETTINGS[i];
         bool is_near = text_starts_with(nearest, guard->prefix);
-        bool is_alike = text_starts_with(name, guard->prefix) ||
+        bool is_alike = text_starts_with(name, guard->prefix) || guard_has_words(guard, name) ||
                         (guard->part != NULL && options_contains(name, guard->part));
         if ((is_near || is_alike) && (is_on || !guard->is_switch)) {
             const char *advice = guard->advice != NULL ? guard->advice : guard->prefix;

@@ -231,8 +231,16 @@ static void option_validate(struct options *o, char *const *env, const struct op
 
     const char *before = config_set_get(&o->origins, text_of(name));
     size_t len = o->file != NULL ? strlen(o->file) : 0;
-    if (len > 0 && before != NULL && strncmp(before, o->file, len) == 0 &&
-        strncmp(g->where, o->file, len) == 0) {
+    const struct config_def *def = option_row(name);
+    bool repeats_line = len > 0 && before != NULL && strncmp(before, o->file, len) == 0 &&
+                        strncmp(g->where, o->file, len) == 0;
+    if (def == config_broker_setting(SETTING_CHRONIK_OAUTH_REQUIRED_CLAIMS) &&
+        (repeats_line || (before != NULL && strcmp(before, g->where) == 0))) {
+        options_log(o, DIAG_ERROR,
+                    "%s: %s is set at %s already, and ignoring those claims could admit unwanted "
+                    "clients: set it once, with commas between the claims",
+                    g->where, name, before);
+    } else if (repeats_line) {
         options_log(o, DIAG_WARN, "%s: %s is set at %s already: this line wins", g->where, name,
                     before);
     }
@@ -240,7 +248,6 @@ static void option_validate(struct options *o, char *const *env, const struct op
     config_set_put(&o->origins, text_of(name), text_of(g->where));
 
     /* Stores the value with its ${…} references expanded. */
-    const struct config_def *def = option_row(name);
     bool counts = def != NULL ? def->unused == NULL && !is_node_listener_setting(o, name)
                               : is_legacy_setting(name);
     struct buf resolved = { 0 };

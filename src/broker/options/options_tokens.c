@@ -6,8 +6,12 @@
  * the system's certificates are trusted. */
 #include "internal.h"
 
+#include <chronik/base/hex.h>
 #include <chronik/http/get.h>
+#include <chronik/io/crypto.h>
+#include <chronik/io/forward_proxy.h>
 #include <chronik/io/timer.h>
+#include <chronik/io/tls_pem.h>
 
 #define BETWEEN "oauthbearer."
 
@@ -46,19 +50,49 @@ static const char *token_expect(struct options *o, const struct options_listener
     return NULL;
 }
 
+/* Saved keys must not hide a mistake in any setting that the download depends on. The result is
+ * written to the disk, so the proxy's login is hashed like a SCRAM password. */
+static void token_hash_source(struct issuer_config *issuer, const struct text values[TLS_SETTINGS],
+                              struct text trusted)
+{
+    enum { ROUNDS = 4096 };
+    static const enum tls_setting SETTINGS[] = { TLS_KEYSTORE_LOCATION, TLS_KEYSTORE_CHAIN,
+                                                 TLS_PROTOCOLS, TLS_CIPHER_SUITES,
+                                                 TLS_ENDPOINT_ALGORITHM };
+    const struct forward_route *route = forward_proxy_route(issuer->proxy, issuer->place);
+    struct buf salt = { 0 };
+    uint8_t hash[ISSUER_SOURCE_LEN];
+    buf_printf(&salt, "%s\n%s\n%.*s", issuer->place, route->host != NULL ? route->url : "",
+               TEXT_ARG(trusted));
+    for (size_t i = 0; i < countof(SETTINGS); i++) {
+        struct text value = values[SETTINGS[i]];
+        buf_printf(&salt, "\n%s%.*s", value.data != NULL ? "=" : "", TEXT_ARG(value));
+    }
+    crypto_pbkdf2(CRYPTO_HASH_256,
+                  text_of(route->authorization != NULL ? route->authorization : "none"),
+                  buf_bytes(&salt), ROUNDS, hash);
+    hex_format(bytes_of(hash, sizeof hash), issuer->source);
+    buf_release(&salt);
+}
+
 /* Creates the TLS client for the address of the keys. */
-static struct tls *token_tls(struct options *o, const char *name, const struct jaas *jaas)
+static void token_open_tls(struct options *o, struct issuer_config *issuer, const char *name,
+                           const struct jaas *jaas)
 {
     struct text values[TLS_SETTINGS];
     struct tls_problem problem;
+    struct tls_pem pem;
+    struct arena arena = { 0 };
     for (unsigned i = 0; i < TLS_SETTINGS; i++) {
         values[i] = jaas_option(jaas, tls_setting_name(i));
     }
-    struct tls *tls = tls_client(values, &problem);
-    if (tls == NULL) {
+    issuer->tls = tls_client(values, &problem);
+    if (issuer->tls != NULL && tls_read_pem(values, issuer->tls, &arena, &pem, &problem)) {
+        token_hash_source(issuer, values, pem.trusted);
+    } else {
         options_refuse(o, name, "%s: %s", tls_setting_name(problem.setting), problem.text);
     }
-    return tls;
+    arena_release(&arena);
 }
 
 /* "file:///etc/keys.json", "file:/etc/keys.json" */
@@ -75,8 +109,8 @@ static void token_find_keys(struct options *o, struct options_listener *l, const
     struct text url = token_get(o, l, SETTING_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL, &name);
     if (text_starts_with(url, "https:") && https_url_is_valid(url.data)) {
         l->issuer.place = text_dup(url);
-        l->issuer.tls = token_tls(o, jaas_name, jaas);
         l->issuer.proxy = o->http_proxy;
+        token_open_tls(o, &l->issuer, jaas_name, jaas);
     } else if (text_starts_with(url, "file:") && text_starts_with(token_path(url), "/")) {
         l->issuer.place = text_dup(token_path(url));
         struct jwk_set *keys = issuer_read_file(l->issuer.place, &why);
@@ -96,11 +130,12 @@ static const char *token_require_claims(struct options *o, const struct options_
 {
     const char *name;
     struct text list = token_get(o, l, SETTING_CHRONIK_OAUTH_REQUIRED_CLAIMS, &name);
-    for (struct text rest = list; rest.len > 0;) {
+    for (struct text rest = list; list.len > 0 && rest.data != NULL;) {
         struct text item = text_cut(&rest, ','), value = item;
         if (text_trim(text_cut(&value, '=')).len == 0 || text_trim(value).len == 0) {
             options_refuse(o, name,
-                           "\"%.*s\" is not NAME=VALUE: to allow several values, repeat the name",
+                           "\"%.*s\" is not NAME=VALUE: write all claims in one line, and repeat a "
+                           "name to allow several values",
                            TEXT_ARG(item));
         }
     }

@@ -13,7 +13,7 @@
  *   heartbeat    1 term uint64, 9 index uint64 of the controller's image; 17 Raft index of the set
  *                of servers uint64, 25 their number uint8, for each its id uint64 and its role
  *                uint8; then the digest of the timelines: index uint64, CRC uint32; then uint8 1:
- *                all nodes lack OAuth keys. Older releases end before that byte, before the
+ *                no node reports OAuth keys. Older releases end before that byte, before the
  *                digest, or before the set
  *   reply        1 index uint64 of the image; 9 id uint64 of the Raft replica, 0 if none; 17 size
  *                uint64 of the log directory's file system, 25 its free bytes; 33 uint8 1: the
@@ -21,8 +21,8 @@
  *                Older releases omit the vitals, or only observers reply, with the first field
  *   vitals       0 room uint8, 1 disk_ms uint32, 5 loop_ms uint32, 9 written_kb uint32; 13 for each
  *                of two links its peer int32, delay_ms uint32, and uint8 1: it is broken; 31 a
- *                saturated peer int32, -1 if none; 35 uint8 1: it lacks OAuth keys. Older releases
- *                omit the last field, or the last two fields
+ *                saturated peer int32, -1 if none; 35 uint8 1: it lacks OAuth keys, 2: it needs
+ *                none. Older releases omit the last field, or the last two fields
  *   deposit      1 step uint8, 2 wait in ms uint64; 10 term, 18 vote, 26 term and 34 index of the
  *                last entry, all uint64
  *
@@ -134,7 +134,7 @@ static void put_vitals(uint8_t *to, const struct vitals *v)
         link[8] = v->links[i].is_broken;
     }
     store_be32(to + VITALS_BYTES, v->has_saturated_peer ? (uint32_t)v->saturated_peer : UINT32_MAX);
-    to[VITALS_BYTES + 4] = v->lacks_keys;
+    to[VITALS_BYTES + 4] = v->omits_keys ? 2 : v->lacks_keys;
 }
 
 void meta_send_heartbeat_reply(struct meta *meta, int32_t peer)
@@ -330,7 +330,7 @@ static int receive_heartbeat(struct meta *meta, struct meta_peer *peer, struct b
         digest.crc = load_be32(frame.data + digest_at + 8);
     }
     size_t keys_at = digest_at + HEARTBEAT_DIGEST;
-    meta->heartbeat.all_lack_keys = frame.len > keys_at && frame.data[keys_at] != 0;
+    meta->heartbeat.all_lack_keys = frame.len <= keys_at || frame.data[keys_at] != 0;
     meta_heartbeat_received(meta, peer, load_be64(frame.data + 1), load_be64(frame.data + 9),
                             &members, digest);
     return 0;
@@ -349,7 +349,8 @@ static struct vitals take_vitals(const uint8_t *from, size_t len)
     }
     v.saturated_peer = len >= VITALS_BYTES + 4 ? (int32_t)load_be32(from + VITALS_BYTES) : -1;
     v.has_saturated_peer = v.saturated_peer >= 0;
-    v.lacks_keys = len > VITALS_BYTES + 4 && from[VITALS_BYTES + 4] != 0;
+    v.omits_keys = len <= VITALS_BYTES + 4 || from[VITALS_BYTES + 4] == 2;
+    v.lacks_keys = !v.omits_keys && from[VITALS_BYTES + 4] != 0;
     return v;
 }
 

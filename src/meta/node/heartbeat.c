@@ -39,9 +39,11 @@ bool meta_node_is_saturated(const struct meta *meta, int32_t id)
     return node != NULL && watch_holds_producers_back(&meta->controller, &node->watch);
 }
 
+/* Older releases report no keys, and count as lacking them. Before the level of impairments, they
+ * may send no vitals or heartbeats at all. */
 bool meta_all_lack_keys(const struct meta *meta)
 {
-    return meta->heartbeat.all_lack_keys;
+    return meta->heartbeat.all_lack_keys || image_level(meta->image) < LEVEL_OF_IMPAIRMENTS;
 }
 
 void meta_note_vitals(struct meta *meta, const struct vitals *vitals)

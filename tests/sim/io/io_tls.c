@@ -40,6 +40,14 @@ struct tls *tls_client(const struct text values[TLS_SETTINGS], struct tls_proble
     return refuse(ret_problem);
 }
 
+bool tls_read_pem(const struct text values[TLS_SETTINGS], const struct tls *client,
+                  struct arena *arena, struct tls_pem *ret_pem, struct tls_problem *ret_problem)
+{
+    (void)values, (void)client, (void)arena, (void)ret_problem;
+    *ret_pem = (struct tls_pem){ .key = TEXT_NULL };
+    return true;
+}
+
 bool tls_check_pem_key(const struct text values[TLS_SETTINGS], int iterations_max,
                        struct tls_problem *ret_problem)
 {

@@ -114,7 +114,11 @@ static void a_node_without_keys_leads_only_if_the_cluster_needs_it(void **state)
     pass_ms(2 * SESSION_MS);
     expect_state(3, 3, IMPAIRMENT_NONE);
     assert_true(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));
-    vitals[1].lacks_keys = false;
+    vitals[1] = (struct vitals){ .omits_keys = true };
+    pass_ms(SESSION_MS);
+    expect_state(3, 3, IMPAIRMENT_NONE);
+    assert_true(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));
+    vitals[1].omits_keys = false;
     pass_ms(SESSION_MS);
     expect_state(1, 3, IMPAIRMENT_NO_KEYS);
     assert_false(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));

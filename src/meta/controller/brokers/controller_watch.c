@@ -243,6 +243,11 @@ static void watch_judge(struct controller *c, uint64_t session_ns)
 
 /* ---- OAuth keys -------------------------------------------------------------------------------*/
 
+static bool watch_may_have_keys(const struct node_watch *w)
+{
+    return !w->vitals.lacks_keys && !w->vitals.omits_keys;
+}
+
 bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns)
 {
     bool has_any = false;
@@ -251,7 +256,7 @@ bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns)
         if (b == NULL || b->fenced) {
             continue;
         }
-        if (!watch_is_recent(c, &node->watch, session_ns) || !node->watch.vitals.lacks_keys) {
+        if (!watch_is_recent(c, &node->watch, session_ns) || watch_may_have_keys(&node->watch)) {
             return false;
         }
         has_any = true;
@@ -272,7 +277,7 @@ static void watch_judge_keys(struct controller *c, uint64_t session_ns)
     bool any_has_keys = false, any_is_impaired = false;
     for (size_t i = 0; i < c->n_nodes; i++) {
         const struct node_watch *w = &c->nodes[i].watch;
-        any_has_keys |= watch_knows_keys(c, w, session_ns) && !w->vitals.lacks_keys;
+        any_has_keys |= watch_knows_keys(c, w, session_ns) && watch_may_have_keys(w);
         any_is_impaired |= w->serves_since_ns != 0 && w->impairment != IMPAIRMENT_NONE;
     }
     for (size_t i = 0; i < c->n_nodes; i++) {

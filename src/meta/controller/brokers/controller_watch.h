@@ -10,7 +10,7 @@
  * so it returns to the ISRs. It then gets no leaderships, and is not set aside as slow, until it
  * restarts or has not been slow for WATCH_EXCUSE_S. So nothing flaps with the load.
  *
- * A node without OAuth keys is set aside if another node does not lack keys. The node still serves
+ * A node without OAuth keys is set aside if another node reports its keys. The node still serves
  * clients with passwords, so it is not set aside beside a node with any other impairment.
  *
  * A node that returns from being fenced or set aside rejoins the ISRs at once. From its second such
@@ -65,7 +65,7 @@ bool controller_watch(struct controller *c, uint64_t session_ns);
 /* Returns true if the node is still slow, but stays in the ISRs because it is saturated. */
 bool watch_holds_producers_back(const struct controller *c, const struct node_watch *w);
 
-/* Returns true if every unfenced node has lately reported that it lacks OAuth keys. */
+/* Returns true if every unfenced node has lately reported, and each report lacks or omits keys. */
 bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns);
 
 /* The duties: the first records impairments, and the second relieves impaired brokers. */
