@@ -257,7 +257,7 @@ def bucket(bench, megabytes=400, partitions=8):
     wait_until(lambda: nodes.ctl("remote", "list")[0], 10, "the topic is tiered")
     nodes.hurry()
     up_mb_s = megabytes / (time.monotonic() - began)
-    nodes.hurry("local")
+    nodes.wait_for_none("local")  # A proof lasts 60 flush intervals, and needs two round trips.
     return {"up": kib_in(BUCKET_MS, up_mb_s),
             "down": kib_in(BUCKET_MS, nodes.consume("t", n_records))}
 
