@@ -23,8 +23,7 @@ sys.path.append(os.path.join(ROOT, "chaos"))
 import network  # noqa: E402
 from packets import Holder  # noqa: E402
 
-VOLUME_BYTES, PARTITIONS, SLOWER = 2 << 30, 24, 4
-VOLUME_BYTES_PER_MS, KAFKA_DIRTY_BYTES = 256 << 10, 64 << 20
+KAFKA_DIRTY_BYTES, PARTITIONS, SLOWER = 64 << 20, 24, 4
 LINK_MS, BUCKET_MS = 100, 500  # round trips, at which the processors are not the limit
 SLOW_CLOUD = volume.Limits(volume.CLOUD.delay_us * SLOWER, volume.CLOUD.iops // SLOWER,
                            volume.CLOUD.bytes_per_second // SLOWER)
@@ -35,7 +34,7 @@ SETTINGS = {"auto.leader.rebalance.enable": "false", "chronik.tail.bytes": 128 <
 def new_volume(bench):
     """The volume has no limits yet, so that nodes start and fill quickly. Without a limit on its
     dirty pages, Kafka would not reach the volume within a short run."""
-    size = max(VOLUME_BYTES, bench.o.ms * VOLUME_BYTES_PER_MS)
+    size = bench.o.volume_gib << 30
     disk = bench.enter_context(
         volume.mounted(bench.tools, bench.folder() / "disk", volume.Limits(), size))
     if bench.is_kafka:
@@ -294,5 +293,6 @@ SUITE = Suite(__doc__, {
                         ("down", "downloads in each round trip", "KiB/trip")], with_kafka=False),
 }, ("loadgen", "slowfile", "diskloop", "chronikctl"), with_kafka=True, parameters={
     "ms": (4000, "the duration of a measurement, which follows a warm-up of half that time"),
+    "volume_gib": (3, "the memory of each volume, which has to hold all records of a turn"),
     "delay_ms": (25, "the stretched latency of the volume"),
 }, arguments=lambda p: p.set_defaults(store="builtin", store_work=None))
