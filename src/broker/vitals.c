@@ -217,7 +217,7 @@ bool vitals_find_hanging_disks(struct broker *broker)
     bool hangs = meta_write_pending_ns(broker->meta) > limit_ns;
     for (size_t i = 0; i < broker->stores.n; i++) {
         const struct store *store = broker->stores.items[i];
-        bool is_late = store_write_pending_ns(store) > limit_ns;
+        bool is_late = store_write_stalled_ns(store) > limit_ns;
         bool is_vital = directory_is_vital(broker, store);
         hangs = hangs || (is_late && is_vital);
         log_dirs_set_hanging(&broker->replicas, i, is_late && !is_vital);

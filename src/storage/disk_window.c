@@ -44,7 +44,9 @@ static void disk_window_time(struct disk_window *window, const struct disk_step 
  * ratio and its reciprocal cancel out. The next trial follows sooner if the disk was overloaded. */
 static void disk_window_adjust(struct disk_window *window, uint64_t quiet_ns)
 {
-    double ratio = 2.0 * (double)(window->trial.slack * quiet_ns) / (double)window->trial.loaded_ns;
+    /* The controller's log waits in the same queue, so the slack must not approach its timeouts. */
+    uint64_t slack_ns = min_u64(2 * window->trial.slack * quiet_ns, WINDOW_HANG_NS / 2);
+    double ratio = (double)max_u64(2 * quiet_ns, slack_ns) / (double)window->trial.loaded_ns;
     double highest = window->has_limited ? 2 : 1;
     uint64_t round = min_u64(window->bytes, window->most / window->trial.slack);
     window->trial.due_bytes = (uint64_t)((double)(TRIAL_ROUNDS * round) * (ratio < 1 ? ratio : 1));

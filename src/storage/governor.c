@@ -63,7 +63,7 @@ bool governor_is_idle(const struct governor *g, uint64_t now_ns)
 
 /* ---- segment writes ---------------------------------------------------------------------------*/
 
-/* A write that takes too long counts as hanging, so its wait for the window has to stay short. */
+/* A long wait for the window makes the disk count as slow. */
 bool governor_admits_write(const struct governor *g)
 {
     return g->write_bytes < min_u64(g->window.bytes * 2 * WINDOW_IDLE_SLACK, g->window.most);

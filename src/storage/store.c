@@ -413,14 +413,13 @@ uint64_t store_copy_rate(struct store *store)
 
 /* Appends that wait for room, or for their turn to be written directly, depend on background work.
  * A busy disk may take long for that, so only the time beyond BACKGROUND_NS counts. */
-uint64_t store_write_pending_ns(const struct store *store)
+static uint64_t store_longest_wait_ns(const struct store *store, uint64_t direct_ns)
 {
     static const uint64_t BACKGROUND_NS = 30 * NS_PER_S;
     if (store->journal == NULL) {
         return 0;
     }
-    uint64_t ns =
-        max_u64(journal_write_pending_ns(store->journal), writer_direct_pending_ns(store));
+    uint64_t ns = max_u64(journal_write_pending_ns(store->journal), direct_ns);
     int room = store_writable(store);
     bool waits = room == -EAGAIN || (room == 0 && store->slabs.unrecorded_bytes > 0);
     uint64_t now_ns = loop_now_ns(store->loop),
@@ -429,6 +428,16 @@ uint64_t store_write_pending_ns(const struct store *store)
         ns = max_u64(ns, now_ns - due_ns);
     }
     return ns;
+}
+
+uint64_t store_write_pending_ns(const struct store *store)
+{
+    return store_longest_wait_ns(store, writer_direct_wait(store).pending_ns);
+}
+
+uint64_t store_write_stalled_ns(const struct store *store)
+{
+    return store_longest_wait_ns(store, writer_direct_wait(store).stalled_ns);
 }
 
 struct identity_job {

@@ -234,6 +234,10 @@ uint64_t store_held(const struct store *store);
 /* Returns the age of the oldest write that appends wait for, in ns, or 0: a disk may hang. */
 uint64_t store_write_pending_ns(const struct store *store);
 
+/* Like store_write_pending_ns(), but a segment write counts only since it last advanced. The result
+ * stays short on a saturated disk, and grows on a disk that hangs. */
+uint64_t store_write_stalled_ns(const struct store *store);
+
 /* Returns the rate, in bytes a second, at which replicas that are far behind may be copied from or
  * to this store without slowing down small appends. Call it for every piece of a copy. */
 uint64_t store_copy_rate(struct store *store);

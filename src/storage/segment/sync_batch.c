@@ -29,6 +29,7 @@ static void sync_batch_synced(struct disk_request *req, int64_t result)
 static void sync_batch_sync(struct sync_batch_write *write)
 {
     write->batch->n_syncing++;
+    write->sync_began_ns = loop_now_ns(write->batch->loop);
     disk_sync(write->batch->loop, &write->req, write->file, sync_batch_synced);
 }
 

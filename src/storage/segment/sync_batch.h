@@ -16,6 +16,7 @@ struct sync_batch {
 /* One file's write; embedded by the caller. */
 struct sync_batch_write {
     struct list link;
+    uint64_t sync_began_ns;
     struct disk_request req;
     struct sync_batch *batch;
     struct file *file;

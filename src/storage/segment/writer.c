@@ -28,6 +28,7 @@ struct deferred_copy {
 struct writing {
     struct list link; /* in writer.writing */
     uint64_t began_ns;
+    uint64_t stepped_ns;     /* when a step last began or ended; at first `began_ns` */
     struct log *log;         /* a reference */
     struct segment *segment; /* a reference */
     uint64_t until;          /* covers the entries below this number */
@@ -224,6 +225,7 @@ static void writer_step_ended(struct disk_request *req, int64_t result)
     struct writing *w = container_of(req, struct writing, req);
     struct store *store = w->log->store;
     disk_window_end(&store->governor.window, &w->step, loop_clock_ns(store->loop));
+    w->stepped_ns = store->writer.step_ended_ns = loop_now_ns(store->loop);
     w->moved += w->piece.iov_len;
     if (result == 0 && w->moved < w->data.iov_len) {
         writer_queue_step(w);
@@ -248,6 +250,7 @@ static void writer_begin_step(struct disk_step *step)
     w->piece.iov_base = (uint8_t *)w->data.iov_base + w->moved;
     w->piece.iov_len = step->len - (is_last ? 0 : (at + step->len) % FILE_BLOCK);
     check(w->piece.iov_len > 0);
+    w->stepped_ns = loop_now_ns(w->log->store->loop);
     (w->through ? disk_write_through : disk_write_past_cache)(
         w->log->store->loop, &w->req, files_of(w->segment), &w->piece, at,
         w->moved == 0 ? writer_fill : NULL, writer_step_ended);
@@ -512,8 +515,10 @@ void writer_start(struct log *log, bool alone)
 
     w->log = log_ref(log);
     w->alone = alone;
+    list_init(&w->step.link);
+    list_init(&w->part.link);
     log->writing = w;
-    w->began_ns = loop_now_ns(store->loop);
+    w->began_ns = w->stepped_ns = loop_now_ns(store->loop);
     list_push_back(&store->writer.writing, &w->link);
     store->writer.n_writing++;
     writer_move(log, WRITE_BUSY);
@@ -535,15 +540,27 @@ void writer_start(struct log *log, bool alone)
     }
 }
 
+/* A write that waits for the window, or for the rest of its sync batch, advances with the steps of
+ * the other writes. */
+static uint64_t writer_advanced_ns(const struct writing *w)
+{
+    bool is_queued = !list_empty(&w->step.link) || !list_empty(&w->part.link);
+    return max_u64(w->stepped_ns,
+                   is_queued ? w->log->store->writer.step_ended_ns : w->part.sync_began_ns);
+}
+
 /* A direct append may also wait behind other logs' writes that use up the governor's limit. */
-uint64_t writer_direct_pending_ns(const struct store *store)
+struct writer_wait writer_direct_wait(const struct store *store)
 {
     bool all_wait = store->slabs.unrecorded_bytes > 0 && !governor_admits_write(&store->governor);
+    uint64_t now_ns = loop_now_ns(store->loop);
+    struct writer_wait wait = { 0 };
     list_each (link, (struct list *)&store->writer.writing) {
         const struct writing *w = container_of(link, struct writing, link);
         if (all_wait || writer_has_direct(w->log)) {
-            return loop_now_ns(store->loop) - w->began_ns;
+            wait.pending_ns = max_u64(wait.pending_ns, now_ns - w->began_ns);
+            wait.stalled_ns = max_u64(wait.stalled_ns, now_ns - writer_advanced_ns(w));
         }
     }
-    return 0;
+    return wait;
 }

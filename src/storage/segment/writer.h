@@ -37,6 +37,7 @@ struct writer {
     struct job dirs_job; /* one job creates all directories, so that others find a thread */
     struct list dirs_waiting, dirs_in_job; /* of struct writing */
     unsigned n_flushing;                   /* logs with `flush_pending` */
+    uint64_t step_ended_ns;                /* of the latest step of any write */
     struct sync_batch batch;               /* of short direct writes */
     bool held;                             /* start no write: the store has failed */
     struct loop_task submit;
@@ -65,8 +66,13 @@ void writer_retry(struct store *store);
 /* The running checkpoint no longer waits for this log's entries. */
 void writer_flushed(struct log *log);
 
-/* Returns the age of the write that direct appends wait for, in ns, or 0. */
-uint64_t writer_direct_pending_ns(const struct store *store);
+/* The longest times among the writes that direct appends wait for; 0 without such writes. */
+struct writer_wait {
+    uint64_t pending_ns; /* since a write began */
+    uint64_t stalled_ns; /* since a write last advanced */
+};
+
+struct writer_wait writer_direct_wait(const struct store *store);
 
 void writer_init(struct store *store);
 

@@ -5,7 +5,7 @@ A page encloses each table in two comments. The first comment says what the tabl
     <!-- results: sustained volume:keyed/mb_s,written -->     some figures; by default the first
     <!-- all results: production main -->                     all figures of workloads and sets
     <!-- results: scale/busy/mb_s disk/64k@java -->           workloads of suites
-    <!-- paired results: loop/three-15k -->                   beside the other build, not Kafka
+    <!-- paired results: loop/three-15k -->                   beside the other build
     <!-- all results: mirror scale/million -->                whole suites, too
     <!-- end of results -->
 """

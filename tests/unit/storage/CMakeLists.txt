@@ -18,6 +18,7 @@ foreach(test adopt append base clean depth truncate discard dump find journal mo
 endforeach()
 target_link_options(storage-depth_test PRIVATE
                     -Wl,--wrap=disk_write,--wrap=file_is_direct,--wrap=disk_fill_and_write)
+target_link_options(storage-write_back_test PRIVATE -Wl,--wrap=disk_write_past_cache)
 target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
 target_link_options(storage-read_test PRIVATE -Wl,--wrap=page_cache_has)

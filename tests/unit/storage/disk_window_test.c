@@ -187,6 +187,17 @@ static void a_saturated_disk_has_a_short_queue_even_without_small_appends(void *
     assert_in_range(o.rate[IO_SEGMENT_WRITES] + o.rate[IO_SEGMENT_READS], 9 * MB, 11 * MB);
 }
 
+static void a_long_latency_is_not_multiplied_without_small_appends(void **state)
+{
+    struct disk d;
+    (void)state;
+    open_disk(&d, 50, STREAMS / 2, STREAMS / 2);
+    d.latency_ns = 20 * NS_PER_MS;
+    d.is_idle = true;
+    run(&d, 20 * 1000);
+    assert_in_range(run(&d, 10 * 1000).queue_ns, 0, 150 * NS_PER_MS);
+}
+
 static void many_readers_leave_half_of_the_disk_to_two_writers(void **state)
 {
     struct disk d;
@@ -229,6 +240,7 @@ int main(void)
         cmocka_unit_test(the_window_stays_within_its_memory),
         cmocka_unit_test(a_window_that_is_not_used_does_not_grow),
         cmocka_unit_test(a_saturated_disk_has_a_short_queue_even_without_small_appends),
+        cmocka_unit_test(a_long_latency_is_not_multiplied_without_small_appends),
         cmocka_unit_test(many_readers_leave_half_of_the_disk_to_two_writers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

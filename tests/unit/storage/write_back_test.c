@@ -107,6 +107,63 @@ static void the_journal_grows_with_the_bytes_that_it_has_carried(void **state)
     fixture_close(fx);
 }
 
+static struct {
+    struct disk_request *req;
+    disk_done *done;
+    bool is_on;
+} held;
+
+__typeof__(disk_write_past_cache) __real_disk_write_past_cache, __wrap_disk_write_past_cache;
+
+static void hold_step(struct disk_request *req, int64_t result)
+{
+    assert_int_equal(result, 0);
+    held.req = req;
+}
+
+void __wrap_disk_write_past_cache(struct loop *loop, struct disk_request *req, struct file *file,
+                                  const struct iovec *piece, uint64_t at, disk_fill *fill,
+                                  disk_done *done)
+{
+    held.done = done;
+    __real_disk_write_past_cache(loop, req, file, piece, at, fill, held.is_on ? hold_step : done);
+}
+
+static bool has_held_step(struct fixture *fx)
+{
+    return held.req != NULL && journal_write_pending_ns(fx->store->journal) == 0;
+}
+
+/* The first step of one log is a trial, so the other log waits for the window. */
+static void writes_on_a_slow_disk_are_stalled_only_since_the_last_step(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.direct_writes = true;
+    open_without_timers(fx);
+    struct log *logs[] = { fx->log, fixture_create(fx, "u", 2, 0, &LOG_CONFIG_DEFAULT) };
+    for (size_t i = 0; i < countof(logs); i++) {
+        assert_int_equal(fixture_append(fx, logs[i], 0, 1, 100), 0);
+    }
+    checkpoint_request(fx->store);
+    fixture_run(fx, is_checkpointed);
+    fx->store->governor.small.last_ns = UINT64_MAX / 2;
+    held.is_on = true;
+    for (size_t i = 0; i < countof(logs); i++) {
+        assert_int_equal(fixture_append(fx, logs[i], 1, 1, KIB(500)), 0);
+    }
+    fixture_run(fx, has_held_step);
+    fixture_run_ms(fx, 20);
+    assert_int_equal(fx->store->writer.n_writing, 2);
+    assert_true(store_write_stalled_ns(fx->store) >= 20 * NS_PER_MS);
+
+    held.is_on = false;
+    held.done(held.req, 0);
+    held.req = NULL;
+    assert_true(store_write_pending_ns(fx->store) >= 20 * NS_PER_MS);
+    assert_int_equal(store_write_stalled_ns(fx->store), 0);
+    fixture_close(fx);
+}
+
 static bool has_shrunk(struct fixture *fx)
 {
     return fx->store->slabs.extension == 0;
@@ -183,6 +240,7 @@ static void a_huge_slab_leaves_room_for_urgent_appends(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        BOTH_BACKENDS(writes_on_a_slow_disk_are_stalled_only_since_the_last_step),
         BOTH_BACKENDS(evenly_loaded_logs_are_written_in_turn),
         BOTH_BACKENDS(short_writes_stay_dirty_until_they_add_up),
         BOTH_BACKENDS(a_checkpoint_releases_chunks_before_the_journal_grows),
