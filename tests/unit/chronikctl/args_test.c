@@ -147,7 +147,7 @@ static void values_may_have_units(void **state)
     expect_setting("retention.ms", "1h30m", "5400000");
     expect_setting("retention.ms", "P1DT1M", "86460000");
     expect_setting("retention.ms", "P1M", "P1M");
-    expect_setting("retention.ms", "7 d", "7 d");
+    expect_setting("retention.ms", "7 d", "604800000");
     expect_setting("segment.bytes", "512M", "536870912");
     expect_setting("segment.bytes", "1GiB", "1073741824");
     expect_setting("segment.bytes", "1.5K", "1536");
