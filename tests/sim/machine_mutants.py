@@ -31,8 +31,8 @@ MUTANTS = {
     ),
     "a-group-is-written-before-its-seal (20)": (
         "src/storage/journal/journal_write.c",
-        "    group_seal(container_of(job, struct group, seal));",
-        "    (void)job;",
+        "    group_seal(container_of(req, struct group, write));",
+        "    (void)req;",
         "storage-depth_test", "a_group_that_is_sealed_on_a_thread_keeps_its_place",
     ),
     "a-frame-passes-without-its-check": (

@@ -262,9 +262,15 @@ MUTANTS = {
     ),
     "what-lies-in-front-is-taken-for-the-block (P3)": (
         "src/storage/segment/writer.c",
-        "next->at >= len && memcmp(entry_data(next) - len, from, len) == 0;",
-        "next->at >= len;",
+        "next->at % FILE_BLOCK >= len && memcmp(entry_data(next) - len, from, len) == 0;",
+        "next->at % FILE_BLOCK >= len;",
         "power",
+    ),
+    "a-saturated-disk-counts-as-hanging": (
+        "src/storage/segment/writer.c",
+        "is_queued ? w->log->store->writer.step_ended_ns :",
+        "is_queued ? 0 :",
+        "storage-write_back_test", "writes_on_a_slow_disk_are_stalled_only_since_the_last_step",
     ),
     "the-next-block-is-next (P3)": (
         "src/storage/segment/writer.c",

@@ -260,7 +260,7 @@ void health_check_disk_writes(struct health_report *report)
     bool is_separate = true;
     for (size_t i = 0; i < broker->stores.n; i++) {
         const struct store *store = broker->stores.items[i];
-        uint64_t pending_ns = store_write_pending_ns(store);
+        uint64_t pending_ns = store_write_stalled_ns(store);
         if (text_is(metadata_dir, store_path(store))) {
             pending_ns = max_u64(pending_ns, meta_write_pending_ns(broker->meta));
             is_separate = false;

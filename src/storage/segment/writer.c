@@ -549,15 +549,17 @@ static uint64_t writer_advanced_ns(const struct writing *w)
                    is_queued ? w->log->store->writer.step_ended_ns : w->part.sync_began_ns);
 }
 
-/* A direct append may also wait behind other logs' writes that use up the governor's limit. */
+/* A direct append may also wait behind other logs' writes that use up the governor's limit, or
+ * that hold up a sync batch. */
 struct writer_wait writer_direct_wait(const struct store *store)
 {
-    bool all_wait = store->slabs.unrecorded_bytes > 0 && !governor_admits_write(&store->governor);
+    bool any_waits = store->slabs.unrecorded_bytes > 0;
+    bool is_at_limit = !governor_admits_write(&store->governor);
     uint64_t now_ns = loop_now_ns(store->loop);
     struct writer_wait wait = { 0 };
     list_each (link, (struct list *)&store->writer.writing) {
         const struct writing *w = container_of(link, struct writing, link);
-        if (all_wait || writer_has_direct(w->log)) {
+        if (any_waits && (is_at_limit || writer_shares_sync(w) || writer_has_direct(w->log))) {
             wait.pending_ns = max_u64(wait.pending_ns, now_ns - w->began_ns);
             wait.stalled_ns = max_u64(wait.stalled_ns, now_ns - writer_advanced_ns(w));
         }

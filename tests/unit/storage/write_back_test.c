@@ -159,8 +159,8 @@ static void writes_on_a_slow_disk_are_stalled_only_since_the_last_step(void **st
     held.is_on = false;
     held.done(held.req, 0);
     held.req = NULL;
-    assert_true(store_write_pending_ns(fx->store) >= 20 * NS_PER_MS);
-    assert_int_equal(store_write_stalled_ns(fx->store), 0);
+    uint64_t stalled_ns = store_write_stalled_ns(fx->store);
+    assert_true(store_write_pending_ns(fx->store) >= stalled_ns + 20 * NS_PER_MS);
     fixture_close(fx);
 }
 
