@@ -12,7 +12,7 @@
 #include <chronik/meta/impairment.h>
 #include <chronik/replica/feed.h>
 #include <chronik/storage/stats.h>
-#include <errno.h>
+#include <chronik/storage/grace.h>
 
 enum {
     VITALS_SAMPLE_MS = 130,       /* shares no short period with CPU quotas of 100 ms */
@@ -188,9 +188,9 @@ static uint64_t vitals_sample_disks(struct broker *broker, struct vitals *vitals
         if (store_is_offline(store) || (broker->stores.n > 1 && !store_has_records(store))) {
             continue;
         }
-        enum vitals_room room = store_writable(store) == -ENOSPC ? VITALS_ROOM_NONE
-                                : store_is_nearly_full(store)    ? VITALS_ROOM_SCARCE
-                                                                 : VITALS_ROOM_AMPLE;
+        enum vitals_room room = store_stays_full(store)       ? VITALS_ROOM_NONE
+                                : store_is_nearly_full(store) ? VITALS_ROOM_SCARCE
+                                                              : VITALS_ROOM_AMPLE;
         vitals->room = room > vitals->room ? room : vitals->room;
         if (broker->replicas.catch_up.has_been_done) { /* else the disk is busy with the backlog */
             vitals_peak_add(&broker->vitals.disk, store_write_pending_ns(store));

@@ -75,6 +75,12 @@ MUTANTS = {
         "r->lease_until_ns > 0 ||",
         "scripted", "a_long_lease_lets_no_isolated_leader_delete",
     ),
+    "hidden-deletions-mask-a-full-disk": (
+        "src/storage/strays/grace.c",
+        "store_is_full(store) && since_ns > 0 &&",
+        "store_is_full(store) && since_ns == 1 &&",
+        "scripted", "a_disk_that_stays_full_despite_deletions_is_set_aside",
+    ),
     "hidden-nearly-full-disk-keeps-files (H6)": (
         "src/storage/truncate/log_ops.c",
         "|| store_is_nearly_full(store) ||",

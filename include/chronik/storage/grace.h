@@ -97,4 +97,8 @@ bool store_is_full(const struct store *store);
 /* Returns the room below which the disk is short of space, so that directories give way. */
 uint64_t store_grace_margin(const struct store *store);
 
+/* Returns true if the disk is full, unless appends have only just begun to wait for space that is
+ * being freed. Another program may take all that space. */
+bool store_stays_full(const struct store *store);
+
 #endif

@@ -11,6 +11,7 @@ enum {
     GRACE_BATCH = 1000,      /* directories that one turn checks, and one job removes */
     GRACE_LOGS_MAX = 200000, /* in one store; beyond this number the oldest are removed */
     GRACE_INODES_MAX = 100000,
+    GRACE_FREEING_S = 3, /* for the journal, the removal of the files and a measurement */
 };
 
 /* ---- the policy -------------------------------------------------------------------------------*/
@@ -346,8 +347,7 @@ void grace_make_room(struct store *store, const struct disk_space *space)
 
 void grace_expect_room(struct store *store)
 {
-    enum { FREEING_S = 3 }; /* for the journal, the removal of the files and a measurement */
-    store->strays.grace.freeing_until_ns = loop_now_ns(store->loop) + FREEING_S * NS_PER_S;
+    store->strays.grace.freeing_until_ns = loop_now_ns(store->loop) + GRACE_FREEING_S * NS_PER_S;
 }
 
 bool grace_has_room_to_give(const struct store *store)
@@ -356,6 +356,14 @@ bool grace_has_room_to_give(const struct store *store)
     return grace->policy != NULL &&
            (grace_dirs_have_room(store) || (grace->hidden.unheld > 0 && !grace->hidden_is_stuck) ||
             loop_now_ns(store->loop) < grace->freeing_until_ns);
+}
+
+bool store_stays_full(const struct store *store)
+{
+    uint64_t since_ns = store->strays.grace.full_since_ns;
+    return store_writable(store) == -ENOSPC ||
+           (store_is_full(store) && since_ns > 0 &&
+            loop_now_ns(store->loop) > since_ns + GRACE_FREEING_S * NS_PER_S);
 }
 
 static uint64_t grace_unheld_bytes(const struct store *store)

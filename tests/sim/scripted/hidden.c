@@ -413,6 +413,23 @@ static void a_full_leader_releases_before_it_deletes(struct life *life)
     leader->machine.drive.taken = 0;
 }
 
+/* Each deletion promises room, but another program takes that room. */
+static void a_disk_that_stays_full_despite_deletions_is_set_aside(struct life *life)
+{
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(leader, "t0");
+    struct store *store = log_store(p->log);
+    step_write_much(life, leader);
+    for (int second = 0; second < 8 && p->role == PARTITION_LEADER; second++) {
+        step_fill_disk(leader, room_kept(store) - 2000);
+        grace_expect_room(store);
+        step_measure(leader, store);
+        step_sleep(1000);
+    }
+    EXPECT(p->replicas->facts.is_set_aside && p->role != PARTITION_LEADER);
+    leader->machine.drive.taken = 0;
+}
+
 /* H6. Another program has filled all disks, and large settings use up the segments of the metadata
  * logs. */
 static void a_trim_frees_disks_that_stall_the_metadata(struct life *life)
@@ -524,6 +541,9 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .topic_configs = "internal.segment.bytes=100000",
       .settings = { "broker.session.timeout.ms=18000" },
       .run = a_full_isolated_leader_keeps_hidden_records },
+    { .name = "a_disk_that_stays_full_despite_deletions_is_set_aside",
+      .n_nodes = 3,
+      .run = a_disk_that_stays_full_despite_deletions_is_set_aside },
     { .name = "a_full_leader_releases_before_it_deletes",
       .n_nodes = 3,
       .topic_configs = "internal.segment.bytes=100000",
