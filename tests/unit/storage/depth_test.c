@@ -300,7 +300,7 @@ void __wrap_disk_fill_and_write(struct loop *loop, struct disk_request *req, str
                                 const struct iovec *iov, unsigned n, uint64_t at, disk_fill *fill,
                                 disk_done *done)
 {
-    if (holding) {
+    if (holding && fill != NULL) { /* lld also wraps the call within disk_write() */
         assert_true(held_seal == NULL && n_held < HELD_MAX);
         held_seal = fill;
         held[n_held++] = (struct held_write){ req, file, iov, n, at, done };
