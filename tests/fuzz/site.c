@@ -251,7 +251,7 @@ void __wrap___sanitizer_cov_8bit_counters_init(uint8_t *start, uint8_t *stop)
 
 static void site_child_fails(int signum)
 {
-    __sanitizer_print_stack_trace();
+    __sanitizer_print_stack_trace(); /* NOLINT(bugprone-signal-handler): the child ends anyway */
     _exit(signum);
 }
 

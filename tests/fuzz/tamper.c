@@ -119,6 +119,7 @@ static size_t tamper_item_size(const struct wire_field *f)
 static void tamper_list(const struct wire_struct *s, int16_t version, char *body,
                         struct buf *places)
 {
+    check(body != NULL);
     for (const struct wire_field *f = s->fields; f < s->fields + s->n_fields; f++) {
         if (version < f->since || version > f->until) {
             continue;
