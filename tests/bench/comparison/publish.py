@@ -20,7 +20,8 @@ from comparison.results import Results
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "docs" / "develop" / "results.jsonl"
 PLOT = ROOT / "docs" / "develop" / "latency.svg"
-TABLE = re.compile(r"(<!-- (all |paired )?results: ([^>]*) -->\n).*?(<!-- end of results -->)", re.DOTALL)
+TABLE = re.compile(r"(<!-- (all |paired )?results: ([^>]*) -->\n).*?(<!-- end of results -->)",
+                   re.DOTALL)
 EXHAUSTED = 0.9  # of the cores' time
 
 
