@@ -535,15 +535,19 @@ static void read_done(struct disk_request *req, int64_t result)
     }
 }
 
-static void read_submit(struct read_op *op, disk_done *done)
+static uint8_t *read_buffer(struct read_op *op)
 {
-    struct store *store = op->log->store;
     if (op->blob == NULL || op->blob->len < op->len || op->blob->refs > 1) {
         blob_unref(op->blob);
-        op->blob = recycler_get(store->recycler, op->len);
+        op->blob = recycler_get(op->log->store->recycler, op->len);
     }
-    disk_read(store->loop, &op->req, files_of(op->segment), op->blob->data, op->len, op->position,
-              done);
+    return op->blob->data;
+}
+
+static void read_submit(struct read_op *op, disk_done *done)
+{
+    disk_read(op->log->store->loop, &op->req, files_of(op->segment), read_buffer(op), op->len,
+              op->position, done);
 }
 
 static void read_step_ended(struct disk_request *req, int64_t result)
@@ -592,6 +596,23 @@ static void read_ahead(const struct read_op *op)
     }
 }
 
+/* A read that the page cache cannot serve waits for the window, and holds no buffer meanwhile. */
+static void read_tried_cache(struct disk_request *req, int64_t result)
+{
+    struct read_op *op = container_of(req, struct read_op, req);
+    if (result != -EAGAIN) {
+        read_done(req, result);
+    } else if (read_is_valid(op, 0)) {
+        blob_unref(op->blob);
+        op->blob = NULL;
+        read_queue_step(op);
+        bool continues = op->position > 0 && op->entry_last < 0;
+        if (continues && store_is_alone(op->log->store) && list_empty(&op->step.link)) {
+            read_ahead(op);
+        }
+    }
+}
+
 /* Returns the first non-empty segment from index `i` on, or the last segment. Apache Kafka's
  * compaction leaves empty ones. */
 static struct segment *read_skip_empty(const struct log *log, uint32_t i)
@@ -624,14 +645,11 @@ static void start_read(struct read_op *op)
     op->len = min_u64(op->len, segment->written - op->position);
     /* The kernel's read-ahead would bypass the window. */
     file_read_ahead(files_of(segment), false);
-    if (op->seen >= op->len || page_cache_has(files_of(segment), op->position, op->len)) {
+    if (op->seen >= op->len) {
         read_submit(op, read_done);
-        return;
-    }
-    read_queue_step(op);
-    bool continues = op->position > 0 && op->entry_last < 0;
-    if (continues && store_is_alone(store) && list_empty(&op->step.link)) {
-        read_ahead(op);
+    } else {
+        page_cache_read(store->loop, &op->req, files_of(segment), read_buffer(op), op->len,
+                        op->position, read_tried_cache);
     }
 }
 

@@ -9,6 +9,7 @@
  * the disk, even a close. */
 #include "disk_op.h"
 
+#include <chronik/io/page_cache.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -69,7 +70,11 @@ static int64_t run_blocking(struct disk_op *op)
     case DISK_CLOSE:
         file_close(op->file);
         return 0;
-    case DISK_READ: /* from the start: the ring may have begun the transfer */
+    case DISK_READ:
+        if (op->only_cached && !page_cache_has(op->file, t->at, op->single.iov_len)) {
+            return -EAGAIN;
+        }
+        /* From the start: the ring may have begun the transfer. */
         return file_readv_at(op->file, t->iov, t->n, t->at - t->moved);
     case DISK_WRITE:
         return run_write(op);
@@ -183,14 +188,28 @@ void disk_close(struct loop *loop, struct file *file)
     }
 }
 
-void disk_read(struct loop *loop, struct disk_request *req, struct file *file, void *to, size_t len,
-               uint64_t at, disk_done *done)
+static struct disk_op *disk_new_read(struct disk_request *req, struct file *file, void *to,
+                                     size_t len, uint64_t at, disk_done *done)
 {
     struct disk_op *op = disk_new_op(DISK_READ, req, done);
     op->file = file;
     op->single = (struct iovec){ to, len };
     check_aligned(file, &op->single, 1, at);
     transfer_start(&op->transfer, &op->single, 1, at);
+    return op;
+}
+
+void disk_read(struct loop *loop, struct disk_request *req, struct file *file, void *to, size_t len,
+               uint64_t at, disk_done *done)
+{
+    disk_start(loop, disk_new_read(req, file, to, len, at, done));
+}
+
+void page_cache_read(struct loop *loop, struct disk_request *req, struct file *file, void *to,
+                     size_t len, uint64_t at, disk_done *done)
+{
+    struct disk_op *op = disk_new_read(req, file, to, len, at, done);
+    op->only_cached = true;
     disk_start(loop, op);
 }
 

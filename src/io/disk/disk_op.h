@@ -18,9 +18,10 @@ struct disk_op {
     struct file *file;
     struct transfer transfer; /* reads and writes */
     struct iovec single;      /* the one piece of a read */
+    bool only_cached;         /* read: see page_cache_read() */
     bool through;             /* write: see disk_write_through() */
     bool past_cache;          /* write: see disk_write_past_cache() */
-    disk_fill *fill;          /* for either of these; may be NULL */
+    disk_fill *fill;          /* write: may be NULL */
     bool syncing;             /* a durable write without O_DIRECT: written, now fdatasync */
 
     char *path;

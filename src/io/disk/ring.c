@@ -189,7 +189,7 @@ static unsigned ring_share(const struct loop *loop)
 
 bool ring_start(struct ring *ring, struct disk_op *op)
 {
-    bool needs_thread = op->past_cache || op->through || op->fill != NULL;
+    bool needs_thread = op->only_cached || op->past_cache || op->through || op->fill != NULL;
     if ((ring->kinds & (UINT32_C(1) << op->kind)) == 0 || needs_thread) {
         return false;
     }

@@ -3,6 +3,7 @@
  * With io_uring many are under way at once and end in any order; with the thread pool only as many
  * as it has threads. Requests on durable files never wait for others. A process that dies while one
  * is under way does not stop it: it may still have its effect, or half of it. */
+#include <chronik/io/page_cache.h>
 #include <errno.h>
 
 #include "io_internal.h"
@@ -22,6 +23,7 @@ struct disk_op {
     const struct iovec *iov;
     struct iovec single; /* of a read */
     unsigned n;
+    bool is_miss;    /* read: ends without the drive */
     bool past_cache; /* write: goes to the drive at once, which makes nothing durable */
     bool through;    /* write: also writes back the file, which makes nothing durable */
     uint64_t at;
@@ -67,6 +69,9 @@ static int64_t do_close(struct disk_op *op)
 
 static int64_t do_read(struct disk_op *op)
 {
+    if (op->is_miss) {
+        return -EAGAIN;
+    }
     return (int64_t)inode_read(op->file->inode, op->iov->iov_base, op->iov->iov_len, op->at);
 }
 
@@ -206,7 +211,8 @@ static void start_some(struct machine *machine)
         }
         if (!op->started && machine->running[op->mount][op->lane] < cap(op->loop, op->lane)) {
             struct drive_verdict verdict =
-                drive_decide(machine, op->mount, WORK[op->kind], length_of(op));
+                op->is_miss ? (struct drive_verdict){ 0 }
+                            : drive_decide(machine, op->mount, WORK[op->kind], length_of(op));
             op->started = true;
             op->error = verdict.error;
             op->seq = machine->drive.seq;
@@ -322,6 +328,20 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
     op->n = 1;
     op->at = at;
     check_aligned(file, op->iov, 1, at);
+    start(op);
+}
+
+/* Some reads take each path. */
+void page_cache_read(struct loop *loop, struct disk_request *req, struct file *file, void *to,
+                     size_t len, uint64_t at, disk_done *done)
+{
+    if ((at + len) % 2 == 1) {
+        disk_read(loop, req, file, to, len, at, done);
+        return;
+    }
+    struct disk_op *op = new_op(loop, DISK_READ, req, done);
+    op->file = file;
+    op->is_miss = true;
     start(op);
 }
 

@@ -202,13 +202,6 @@ void file_read_ahead(struct file *file, bool may)
     (void)may;
 }
 
-/* Some reads take each path. */
-bool page_cache_has(const struct file *file, uint64_t at, uint64_t len)
-{
-    (void)file;
-    return (at + len) % 2 == 1;
-}
-
 /* A simulated page that is written again is sound. */
 int page_cache_drop_failed(struct file *file, uint64_t at)
 {

@@ -118,6 +118,7 @@ bool __wrap_page_cache_has(const struct file *file, uint64_t at, uint64_t len)
     (void)file;
     (void)at;
     (void)len;
+    check(gettid() != getpid()); /* the real call can block the loop */
     return all_is_cached;
 }
 
@@ -204,24 +205,35 @@ static void reads_from_the_page_cache_pass_the_window(void **state)
     fixture_close(fx);
 }
 
+static uint64_t disk_bytes;
+
+__typeof__(disk_read) __real_disk_read, __wrap_disk_read;
+
+void __wrap_disk_read(struct loop *loop, struct disk_request *req, struct file *file, void *to,
+                      size_t len, uint64_t at, disk_done *done)
+{
+    disk_bytes += len;
+    __real_disk_read(loop, req, file, to, len, at, done);
+}
+
 static bool reads_have_ended(struct fixture *fx)
 {
     return fx->store->reads == 0;
 }
 
-/* Returns the bytes that are at the disk for a read that continues the previous read. */
+/* Returns the bytes that the disk delivers for a read that continues the previous read. */
 static uint64_t continue_reading(struct fixture *fx, struct log_read *read)
 {
+    disk_bytes = 0;
     read->offset = read->next;
     assert_int_equal(log_read(fx->log, read), -EINPROGRESS);
-    uint64_t bytes = disk_window_in_flight(&fx->store->governor.window);
     fixture_run_done(fx);
     fixture_run(fx, reads_have_ended);
     chain_release(&read->batches);
-    return bytes;
+    return disk_bytes;
 }
 
-static void an_idle_store_reads_ahead_within_the_window(void **state)
+static void only_an_idle_store_reads_ahead(void **state)
 {
     struct fixture *fx = *state;
     struct log_read read = {
@@ -545,7 +557,7 @@ int main(void)
         BOTH_BACKENDS(reads_take_turns_beside_small_writes),
         BOTH_BACKENDS(reads_from_the_page_cache_pass_the_window),
         BOTH_BACKENDS(a_short_result_is_copied_if_it_is_old_or_readers_hold_much_memory),
-        BOTH_BACKENDS(an_idle_store_reads_ahead_within_the_window),
+        BOTH_BACKENDS(only_an_idle_store_reads_ahead),
         BOTH_BACKENDS(reads_outside_the_log_are_refused),
         BOTH_BACKENDS(a_batch_larger_than_a_read_is_read_as_a_whole),
         BOTH_BACKENDS(a_cancelled_read_is_not_reported),
