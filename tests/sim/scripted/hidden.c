@@ -396,6 +396,14 @@ static void a_full_isolated_leader_keeps_hidden_records(struct life *life)
     step_isolate(life, leader, false);
 }
 
+/* H6. The lease outlasts the time after which a leader stops waiting for the metadata. */
+static void a_long_lease_lets_no_isolated_leader_delete(struct life *life)
+{
+    const struct partition *p = replica_on(node_in_role(life, "t0", PARTITION_LEADER), "t0");
+    AWAIT(p->replicas->lease_until_ns > loop_now_ns(p->replicas->loop) + 10 * NS_PER_S);
+    a_full_isolated_leader_keeps_hidden_records(life);
+}
+
 /* H6. If the leader failed after a deletion of its own, its successor would hide the records for
  * the repeated trim, and could show them. */
 static void a_full_leader_releases_before_it_deletes(struct life *life)
@@ -540,7 +548,7 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .n_nodes = 3,
       .topic_configs = "internal.segment.bytes=100000",
       .settings = { "broker.session.timeout.ms=18000" },
-      .run = a_full_isolated_leader_keeps_hidden_records },
+      .run = a_long_lease_lets_no_isolated_leader_delete },
     { .name = "a_disk_that_stays_full_despite_deletions_is_set_aside",
       .n_nodes = 3,
       .run = a_disk_that_stays_full_despite_deletions_is_set_aside },
