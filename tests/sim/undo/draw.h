@@ -1,5 +1,5 @@
-/* One draw of the undo's property (docs/develop/simulator.md): a topic, a mistake, running clients,
- * a disk level and faults. The operator then follows docs/operate/kept.md. */
+/* One draw of the property that main.c states: a topic, a mistake, running clients, a disk level
+ * and faults. The operator then follows docs/operate/kept.md. */
 #ifndef CHRONIK_TESTS_SIM_UNDO_DRAW_H
 #define CHRONIK_TESTS_SIM_UNDO_DRAW_H
 

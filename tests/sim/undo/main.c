@@ -1,5 +1,23 @@
-/* The property of the undo and of the erasure (docs/develop/simulator.md). It prints how many draws
- * had each choice and each outcome. The exit code is 1 if a draw has failed. */
+/* Checks that the undo of docs/operate/kept.md returns the records of any topic, or names the
+ * missing records for a valid reason. A draw (draw.h) ends with the undo, with `kept drop` or with
+ * neither, and often with an erasure. These conditions must hold:
+ *
+ * - While the records are hidden, the earliest offset is the trim's offset, or within a few
+ *   segments of the retention's limit. The offset below it is out of range. A mirror deletes its
+ *   copies. The undo is refused while the wrong retention is set.
+ * - A read_committed consumer always gets exactly the committed records from the earliest offset
+ *   on. Only a compacted topic may lack a record, and only if a later committed record has its key.
+ * - After the undo, the earliest offset is the offset in the response, and stays so. Records are
+ *   missing below it only after a full disk, an ended grace period, or a disk that lacked about
+ *   that much space. Without a recent fault, the undo takes at most two seconds. `mirror recopy`
+ *   brings the records to the mirror.
+ * - Another topic is never refused a write, unless the disk was full before the mistake. Without
+ *   faults, that topic takes writes again within five seconds.
+ * - After an erasure, no file and no object has the erased bytes after the times in the manual,
+ *   plus two seconds for the timers.
+ *
+ * The program prints how many draws had each choice and each outcome. The exit code is 1 if a draw
+ * has failed. */
 #include "draw.h"
 
 #include <stdio.h>
