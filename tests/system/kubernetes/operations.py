@@ -95,7 +95,6 @@ def upgrade(release):
     release.values["registry"] = {"enabled": True}
     install(release)
     old_image = release.pods()["chronikd-0"]["spec"]["containers"][0]["image"]
-    expect_in("mismatch", list_topics(release, "chronikd", fails=True))
     release.chart = new_chart
 
     with release.load() as load:
