@@ -4,7 +4,7 @@
  * all the same, since the stop of another node could end the majority. A vote that is only expected
  * may never come, and is awaited for READINESS_OVERDUE_S.
  *
- * The keys are awaited so that a rollout with a wrong URL stops. If no node reports keys, the wait
+ * The keys are awaited so that a rollout with a wrong URL stops. If all nodes lack keys, the wait
  * would protect nothing, and would keep out clients with passwords and the corrected settings. */
 #include "internal.h"
 

@@ -107,6 +107,9 @@ static void a_node_without_keys_leads_only_if_the_cluster_needs_it(void **state)
     vitals[3].lacks_keys = true;
     pass_ms(SESSION_MS);
     expect_state(3, 3, IMPAIRMENT_NONE); /* an older release would take the value for slowness */
+    vitals[1].omits_keys = vitals[2].omits_keys = true;
+    pass_ms(SESSION_MS);
+    assert_true(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));
     end(&t);
 
     begin_at(LEVEL_OF_MISSING_KEYS, "2");
@@ -117,7 +120,7 @@ static void a_node_without_keys_leads_only_if_the_cluster_needs_it(void **state)
     vitals[1] = (struct vitals){ .omits_keys = true };
     pass_ms(SESSION_MS);
     expect_state(3, 3, IMPAIRMENT_NONE);
-    assert_true(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));
+    assert_false(watch_all_lack_keys(&t.c, SESSION_MS * NS_PER_MS));
     vitals[1].omits_keys = false;
     pass_ms(SESSION_MS);
     expect_state(1, 3, IMPAIRMENT_NO_KEYS);

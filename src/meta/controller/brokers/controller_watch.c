@@ -248,15 +248,19 @@ static bool watch_may_have_keys(const struct node_watch *w)
     return !w->vitals.lacks_keys && !w->vitals.omits_keys;
 }
 
+/* A node that needs no keys serves passwords, so a rollout that enables OAuth can stop beside it.
+ * Below the level, a report without keys may come from an older release that lacks them. */
 bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns)
 {
-    bool has_any = false;
+    bool has_any = false, all_report = image_level(c->image) >= LEVEL_OF_MISSING_KEYS;
     for (const struct controller_node *node = c->nodes; node < c->nodes + c->n_nodes; node++) {
         const struct image_broker *b = image_broker(c->image, node->id);
         if (b == NULL || b->fenced) {
             continue;
         }
-        if (!watch_is_recent(c, &node->watch, session_ns) || watch_may_have_keys(&node->watch)) {
+        const struct node_watch *w = &node->watch;
+        if (!watch_is_recent(c, w, session_ns) || watch_may_have_keys(w) ||
+            (all_report && w->vitals.omits_keys)) {
             return false;
         }
         has_any = true;

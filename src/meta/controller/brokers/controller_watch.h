@@ -65,7 +65,7 @@ bool controller_watch(struct controller *c, uint64_t session_ns);
 /* Returns true if the node is still slow, but stays in the ISRs because it is saturated. */
 bool watch_holds_producers_back(const struct controller *c, const struct node_watch *w);
 
-/* Returns true if every unfenced node has lately reported, and each report lacks or omits keys. */
+/* Returns true if every unfenced node has lately reported, and may lack keys that it needs. */
 bool watch_all_lack_keys(const struct controller *c, uint64_t session_ns);
 
 /* The duties: the first records impairments, and the second relieves impaired brokers. */
