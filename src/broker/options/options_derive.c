@@ -191,13 +191,15 @@ static const struct guard_setting {
     const char *subject;  /* what the setting keeps out */
     const char *advice;   /* unless the nearest name has the prefix; NULL: `prefix` */
     bool is_switch;       /* only "required" and "true" turn the setting on */
-    const char *words[2]; /* a name with both words, in any order and case, is alike too */
+    const char *words[3]; /* a name with all these words, in any order and case, is alike too */
 } GUARD_SETTINGS[] = {
     { "ssl.client.auth", "client.auth", .subject = "clients", .is_switch = true },
     { "authorizer.class.name", "authorizer.class", .subject = "clients" },
     { "chronik.oauth.groups.claim", "chronik.oauth.group", .subject = "clients" },
     { "chronik.oauth.required.claims", "chronik.oauth.require", .subject = "clients",
-      .words = { "req", "claim" } },
+      .words = { "oauth", "requir", "claim" } },
+    { "chronik.oauth.required.claims", .subject = "clients",
+      .words = { "chronik.", "requir", "claim" } },
     { "chronik.oauth.required.claims", .subject = "clients",
       .words = { "chronik.oauth", "claims" } },
     { TOPIC_POLICY_PREFIX, .subject = "topics", .advice = "a rule that the topic policy has" },
@@ -206,8 +208,10 @@ static const struct guard_setting {
 static bool guard_has_words(const struct guard_setting *guard, struct text name)
 {
     char *terminated = text_dup(name);
-    bool has = guard->words[0] != NULL && strcasestr(terminated, guard->words[0]) != NULL &&
-               strcasestr(terminated, guard->words[1]) != NULL;
+    bool has = guard->words[0] != NULL;
+    for (size_t i = 0; i < countof(guard->words) && guard->words[i] != NULL; i++) {
+        has = has && strcasestr(terminated, guard->words[i]) != NULL;
+    }
     free(terminated);
     return has;
 }

@@ -185,6 +185,14 @@ static void a_listener_has_tokens_of_its_own_issuer(void **state)
     assert_true(issuer_is_remote(issuer));
 }
 
+static void foreign_settings_about_other_claims_are_ignored(void **state)
+{
+    struct fixture *s = *state;
+    env(s, "KAFKA_TOPIC_CLAIM_REQUESTS=claims");
+    file(s, "num.partitions=1\nplugin.reclaim.frequency=5\n");
+    assert_int_equal(run(s), 0);
+}
+
 static void the_first_user_is_named_as_for_kafka(void **state)
 {
     struct fixture *s = *state;
@@ -255,6 +263,7 @@ int main(void)
         FIXTURE_TEST(what_cannot_be_is_refused_by_name),
         FIXTURE_TEST(tokens_need_an_issuer_an_audience_and_keys),
         FIXTURE_TEST(a_listener_has_tokens_of_its_own_issuer),
+        FIXTURE_TEST(foreign_settings_about_other_claims_are_ignored),
         FIXTURE_TEST(the_first_user_is_named_as_for_kafka),
         FIXTURE_TEST(passwords_are_not_printed),
     };
