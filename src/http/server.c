@@ -9,12 +9,14 @@
  * - A client goes silent: every state that waits for the client has a deadline, which starts again
  *   whenever bytes are received or sent.
  * - There are too many connections: the longest idle connection is closed. If none is idle, the
- *   longest silent connection is closed, so that unfinished requests cannot keep probes out.
- * - There are too many bytes in large messages: the connection that has been in its state longest
- *   is closed. */
+ *   address with the most connections loses its longest silent connection. Refusing the new
+ *   connection instead would let unfinished requests keep probes out.
+ * - There are too many bytes in large messages: the longest silent of their connections is
+ *   closed. */
 #include <chronik/http/server.h>
 
 #include <chronik/base/foreign_protocol.h>
+#include <chronik/base/holders.h>
 #include <chronik/base/states.h>
 #include <chronik/http/parser.h>
 #include <chronik/io/timer.h>
@@ -60,12 +62,14 @@ struct http_server {
     struct http_options options;
     struct list conns; /* by time in their current state, longest first */
     unsigned n_conns;
-    http_displaced *report; /* or NULL */
+    struct holders addresses; /* of the connections */
+    http_displaced *report;   /* or NULL */
 };
 
 struct http_conn {
     struct list link;
     struct http_server *server; /* NULL: the connection has left it */
+    struct holder *address;     /* while the connection has a server */
     struct stream *stream;      /* NULL: closed */
     unsigned state;             /* enum http_conn_state */
     struct timer deadline;
@@ -136,6 +140,7 @@ static void http_detach(struct http_conn *c)
     }
     list_remove(&c->link);
     c->server->n_conns--;
+    holder_refund(&c->server->addresses, c->address, 1);
     c->server = NULL;
     loop_task_cancel(&c->next);
     timer_cancel(&c->deadline);
@@ -335,8 +340,8 @@ static size_t http_large_bytes(const struct http_conn *c)
     return unread + c->parser.body.len >= LARGE_MIN ? unread + c->parser.body.len : 0;
 }
 
-/* After `grown` has grown: closes the oldest connections with large messages that wait for their
- * clients, until the others are within the limit. */
+/* After `grown` has grown: closes the longest silent connections with large messages that wait for
+ * their clients, until the others are within the limit. */
 static void http_limit_memory(struct http_conn *grown)
 {
     struct http_server *server = grown->server;
@@ -347,13 +352,21 @@ static void http_limit_memory(struct http_conn *grown)
     list_each (it, &server->conns) {
         bytes += http_large_bytes(container_of(it, struct http_conn, link));
     }
-    list_each (it, &server->conns) {
-        struct http_conn *c = container_of(it, struct http_conn, link);
-        bool waits = c->state != CONN_HANDLING || c->more != NULL;
-        if (bytes > server->options.memory_bytes && waits && http_large_bytes(c) > 0) {
-            bytes -= http_large_bytes(c);
-            http_displace(c);
+    while (bytes > server->options.memory_bytes) {
+        struct http_conn *quietest = NULL;
+        list_each (it, &server->conns) {
+            struct http_conn *c = container_of(it, struct http_conn, link);
+            bool waits = c->state != CONN_HANDLING || c->more != NULL;
+            if (waits && http_large_bytes(c) > 0 &&
+                (quietest == NULL || c->silent_since_ns < quietest->silent_since_ns)) {
+                quietest = c;
+            }
         }
+        if (quietest == NULL) {
+            return;
+        }
+        bytes -= http_large_bytes(quietest);
+        http_displace(quietest);
     }
 }
 
@@ -606,26 +619,32 @@ static const struct stream_handler HTTP_STREAM = {
     .is_budgeted = true,
 };
 
-static bool http_is_quieter(const struct http_conn *a, const struct http_conn *b)
+/* Returns true if `a` is displaced before `b`. */
+static bool http_yields_to(const struct http_conn *a, const struct http_conn *b)
 {
-    return http_is_idle(a) != http_is_idle(b) ? http_is_idle(a)
-                                              : a->silent_since_ns < b->silent_since_ns;
+    if (http_is_idle(a) != http_is_idle(b)) {
+        return http_is_idle(a);
+    }
+    if (!http_is_idle(a) && a->address->amount != b->address->amount) {
+        return a->address->amount > b->address->amount;
+    }
+    return a->silent_since_ns < b->silent_since_ns;
 }
 
 /* Returns false if all connections wait for the handler. */
 static bool http_evict(struct http_server *server)
 {
-    struct http_conn *quietest = NULL;
+    struct http_conn *victim = NULL;
     list_each (it, &server->conns) {
         struct http_conn *c = container_of(it, struct http_conn, link);
-        if (c->state != CONN_HANDLING && (quietest == NULL || http_is_quieter(c, quietest))) {
-            quietest = c;
+        if (c->state != CONN_HANDLING && (victim == NULL || http_yields_to(c, victim))) {
+            victim = c;
         }
     }
-    if (quietest == NULL) {
+    if (victim == NULL) {
         return false;
     }
-    http_displace(quietest);
+    http_displace(victim);
     return true;
 }
 
@@ -636,7 +655,10 @@ void http_accept(struct http_server *server, struct stream *stream, struct tls *
         return;
     }
     struct http_conn *c = mem_zalloc(sizeof *c);
+    char address[NET_ADDRESS_TEXT];
     c->server = server;
+    c->address =
+        holders_charge(&server->addresses, text_of(net_format_ip(stream_peer(stream), address)), 1);
     c->stream = stream;
     state_start(HTTP_CONN_STATES, &c->state, CONN_READING);
     http_parser_init(&c->parser, HTTP_REQUEST, HEAD_MAX, server->options.max_body);
@@ -661,6 +683,7 @@ struct http_server *http_server_new(struct loop *loop, const struct http_options
 {
     struct http_server *server = mem_alloc(sizeof *server);
     *server = (struct http_server){ .loop = loop, .options = *options };
+    check(options->max_connections <= HOLDERS_MAX);
     list_init(&server->conns);
     return server;
 }
@@ -701,7 +724,7 @@ void http_close(struct http_server *server)
     list_each (it, &server->conns) {
         http_detach(container_of(it, struct http_conn, link));
     }
-    check(server->n_conns == 0);
+    check(server->n_conns == 0 && server->addresses.total == 0);
     free(server);
 }
 

@@ -195,31 +195,42 @@ static void the_oldest_of_too_many_connections_gives_way(void **state)
     stop(&asking);
 }
 
+/* Reads until the connection closes, or `enough` bytes have arrived, and returns their number. */
+static size_t download(struct asking *asking, int fd, size_t enough)
+{
+    static char buffer[1 << 20];
+    ssize_t n;
+    size_t len = 0;
+    while (len < enough && (n = recv(fd, buffer, sizeof buffer, MSG_DONTWAIT)) != 0 &&
+           (n > 0 || errno == EAGAIN)) {
+        len += n > 0 ? (size_t)n : 0;
+        ask(asking, "GET /metrics" CLOSE);
+    }
+    return len;
+}
+
 static void replies_that_are_not_read_give_way(void **state)
 {
     (void)state;
-    enum { N = 8 };
+    enum { N = 8, N_KEPT = 5 };
     static const char WANTED[] = "GET /large" CLOSE;
+    const int window = 200 << 10;
     struct asking asking;
     int fds[N];
+    size_t begun = 0;
     start(&asking);
     for (unsigned i = 0; i < N; i++) {
+        if (i == N_KEPT) { /* the oldest connection is in use */
+            begun = download(&asking, fds[0], LARGE / 2);
+        }
         fds[i] = raw_connect(http_port(asking.server));
+        assert_int_equal(setsockopt(fds[i], SOL_SOCKET, SO_RCVBUF, &window, sizeof window), 0);
         send(fds[i], WANTED, sizeof WANTED - 1, MSG_NOSIGNAL);
         ask(&asking, "GET /metrics" CLOSE);
     }
-    static char buffer[1 << 20];
-    ssize_t n;
-    size_t len[2] = { 0 };
-    for (unsigned i = 0; i < 2; i++) { /* the first one was closed, the last one has all */
-        while ((n = recv(fds[i * (N - 1)], buffer, sizeof buffer, MSG_DONTWAIT)) != 0 &&
-               (n > 0 || errno == EAGAIN)) {
-            len[i] += n > 0 ? (size_t)n : 0;
-            ask(&asking, "GET /metrics" CLOSE);
-        }
-    }
-    assert_true(len[0] < LARGE);
-    assert_true(len[1] > LARGE);
+    assert_true(begun + download(&asking, fds[0], SIZE_MAX) > LARGE);
+    assert_true(download(&asking, fds[1], SIZE_MAX) < LARGE);
+    assert_true(download(&asking, fds[N - 1], SIZE_MAX) > LARGE);
     for (unsigned i = 0; i < N; i++) {
         close(fds[i]);
     }
