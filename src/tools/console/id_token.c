@@ -125,7 +125,8 @@ void oidc_explain_refusal(const struct oidc_settings *settings, struct text toke
     buf_printf(out, ", which has");
     id_token_put_claim(claims, "iss", out);
     id_token_put_claim(claims, "aud", out);
-    buf_printf(out, ". Compare the brokers' sasl.oauthbearer.expected.issuer and "
-                    "sasl.oauthbearer.expected.audience. The log of the broker has the reason.");
+    buf_printf(out, ". Compare the brokers' sasl.oauthbearer.expected.issuer, "
+                    "sasl.oauthbearer.expected.audience and chronik.oauth.required.claims. The log "
+                    "of the broker has the reason.");
     json_decref(claims);
 }
