@@ -93,10 +93,12 @@ def broken_promises(results):
 
 
 def table(results, clients, checks):
-    """Returns Markdown with a row for each client."""
+    """Returns Markdown in which clients with the same outcomes share a row."""
     names = [name for name, _ in checks]
-    lines = ["| | version | %s |" % " | ".join(names), "|---" * (len(names) + 2) + "|"]
+    lines, rows = ["| | %s |" % " | ".join(names), "|---" * (len(names) + 1) + "|"], {}
     for client in clients:
-        cells = [text_of(cell_of(results, client, name)) for name in names]
-        lines.append("| %s | %s | %s |" % (client.name, client.version, " | ".join(cells)))
+        cells = " | ".join(text_of(cell_of(results, client, name)) for name in names)
+        library = client.name.rstrip(" .0123456789")  # An old client's name ends in its version.
+        rows.setdefault(cells, []).append("%s %s" % (library, client.version))
+    lines += ["| %s | %s |" % ("<br>".join(alike), cells) for cells, alike in rows.items()]
     return "\n".join(lines) + "\n"
