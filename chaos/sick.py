@@ -238,12 +238,10 @@ def measure(load: Steady, result: Result, before: float, begin: float, healed: f
     for library in load.libraries:
         pauses = {stream: sick_report.longest_pause(times, begin, end)
                   for stream, times in load.served.items() if stream.library == library}
-        is_silence = FAULTS[result.fault].is_silence
-        columns = {stream: stream.kind if is_silence else stream.role for stream in pauses}
-        result.pauses_s[library] = {column: round(max(
-            pause[0] for stream, pause in pauses.items() if columns[stream] == column), 2)
-            for column in (KINDS if is_silence else ROLES) if column in columns.values()}
-        if is_silence:
+        result.pauses_s[library] = {kind: round(max(
+            pause[0] for stream, pause in pauses.items() if stream.kind == kind), 2)
+            for kind in KINDS if any(stream.kind == kind for stream in pauses)}
+        if not FAULTS[result.fault].hits_all:
             result.pauses_s[library]["healthy"] = round(max(
                 pause[0] for stream, pause in pauses.items() if stream.role in ROLES[:2] and
                 not stream.detail.endswith("partition %d" % (result.node - 1))), 2)
@@ -295,6 +293,7 @@ def suffer(stage: Stage, load: Steady, result: Result) -> None:
             fault.inflict()
             time.sleep(max(0, begin + result.seconds - time.monotonic()))
             healed = time.monotonic()
+            result.lasted_s = round(healed - begin, 2)
             recover(stage, load, result, [fault])
     finally:
         measure(load, result, before, begin, healed)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 
 from sick_faults import FAULTS, REROUTED
-from steady import KINDS, ROLES
+from steady import KINDS
 
 MAX_PAUSE_S = 5
 TARGETS = ("controller", "other")
@@ -28,7 +28,8 @@ class Result:
     is_control: bool = False  # of a pair
     run: int = 0  # of --runs
     node: int = 0
-    pauses_s: dict[str, dict[str, float]] = field(default_factory=dict)  # then by role
+    lasted_s: float = 0  # a rolling restart can take longer than `seconds`
+    pauses_s: dict[str, dict[str, float]] = field(default_factory=dict)  # then by kind or role
     longest: dict[str, str] = field(default_factory=dict)  # describes the longest pause
     p99_before_ms: dict[str, float | None] = field(default_factory=dict)
     p99_during_ms: dict[str, float | None] = field(default_factory=dict)
@@ -91,13 +92,12 @@ def figure(ms: float | None) -> str:
 def describe(result: Result) -> Iterator[str]:
     yield "%s, node %d, %d s: %s" % (result.name, result.node, result.seconds,
                                      FAULTS[result.fault].what)
-    columns = KINDS if FAULTS[result.fault].is_silence else ROLES
     if result.pauses_s:
-        yield "  %-18s%s%s" % ("longest pause, s", "".join("%13s" % name for name in columns),
+        yield "  %-18s%s%s" % ("longest pause, s", "".join("%13s" % name for name in KINDS),
                                "   p99 before, from %d s on" % ADAPT_S * bool(result.p99_before_ms))
     for library, pauses in result.pauses_s.items():
         line = "  %-18s%s" % (library, "".join("%13.1f" % pauses[name] if name in pauses else
-                                               "%13s" % "-" for name in columns))
+                                               "%13s" % "-" for name in KINDS))
         if result.p99_before_ms:
             line += "%10s ms, %s ms" % (figure(result.p99_before_ms[library]),
                                         figure(result.p99_during_ms[library]))

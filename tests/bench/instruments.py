@@ -7,7 +7,7 @@ import time
 
 # The folders of a build that have the programs. All other programs are in tests/bench.
 FOLDERS = {"chronikd": "src/chronikd", "chronikctl": "src/chronikctl", "chaos_load": "chaos",
-           "crash_load": "tests/system/crash"}
+           "chaos_check": "chaos/check", "crash_load": "tests/system/crash"}
 
 
 def parse(line):

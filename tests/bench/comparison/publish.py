@@ -7,6 +7,7 @@ A page encloses each table in two comments. The first comment says what the tabl
     <!-- results: scale/busy/mb_s disk/64k@java -->           workloads of suites
     <!-- paired results: loop/three-15k -->                   beside the other build
     <!-- all results: mirror scale/million -->                whole suites, too
+    <!-- pause results: pauses -->                            a column for each fault
     <!-- end of results -->
 """
 import functools
@@ -14,14 +15,14 @@ import pathlib
 import re
 import statistics
 
-from comparison import catalog, report
+from comparison import catalog, pause_report, report
 from comparison.results import Results
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "docs" / "develop" / "results.jsonl"
 PLOT = ROOT / "docs" / "develop" / "latency.svg"
-TABLE = re.compile(r"(<!-- (all |paired )?results: ([^>]*) -->\n).*?(<!-- end of results -->)",
-                   re.DOTALL)
+PAUSES = ROOT / "docs" / "develop" / "pauses.svg"
+TABLE = re.compile(r"(<!-- (\w+ )?results: ([^>]*) -->\n).*?(<!-- end of results -->)", re.DOTALL)
 EXHAUSTED = 0.9  # of the cores' time
 
 
@@ -68,7 +69,11 @@ def details(results, words):
     return report.tables([r for r in results if (r["disk"], r["workload"]) in chosen], False)
 
 
-FORMS = {None: summary, "all ": details,
+def pauses(results, words):
+    return pause_report.table(results, [name for word in words for _, name in locate(word)])
+
+
+FORMS = {None: summary, "all ": details, "pause ": pauses,
          "paired ": functools.partial(summary, brokers=("chronikd", "old"))}
 
 
@@ -81,6 +86,7 @@ def generated():
         return match[1] + "\n".join(lines).strip() + "\n" + match[4]
 
     yield PLOT, report.plot(results)
+    yield PAUSES, pause_report.chart(results, [name for _, name in locate("pauses")])
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))):
         yield page, TABLE.sub(table, page.read_text("utf-8"))
 

@@ -185,6 +185,14 @@ def line(points, colour, dashes="none", width=2):
             f'stroke-dasharray="{dashes}"/>')
 
 
+def picture(title, width, height, parts):
+    """The picture has its own background, so that it is also readable on a dark page."""
+    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
+                      f'viewBox="0 0 {width} {height}"',
+                      ' font-family="sans-serif" font-size="12">', f"<title>{title}</title>",
+                      '<rect width="100%" height="100%" fill="white"/>', *parts, "</svg>\n"])
+
+
 def panel(results, disk):
     """Yields one disk's elements. All panels have the same axes."""
     rates = {name: int(name.split("-")[1]) for name in among(results, "workload", WORKLOADS)}
@@ -220,14 +228,11 @@ def plot(results):
         raise RuntimeError("the plot needs results of the steady-N workloads")
     disks, names = among(results, "disk", DISKS), among(results, "broker", BROKERS)
     width = max(PANEL_WIDTH * len(disks), 2 * LEFT + 130 * len(names))
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{HEIGHT}" '
-             f'viewBox="0 0 {width} {HEIGHT}"', ' font-family="sans-serif" font-size="12">',
-             "<title>Latency against load</title>",
-             '<rect width="100%" height="100%" fill="white"/>']
+    parts = []
     for i, disk in enumerate(disks):
         parts += [f'<g transform="translate({i * PANEL_WIDTH})">', *panel(results, disk), "</g>"]
     for i, name in enumerate(names):
         x, y = LEFT + 130 * i, HEIGHT - 16
         parts += [line([(x, y), (x + 30, y)], *STROKES[name]),
                   label(x + 36, y + 4, BROKERS[name], "start")]
-    return "\n".join([*parts, "</svg>\n"])
+    return picture("Latency against load", width, HEIGHT, parts)
