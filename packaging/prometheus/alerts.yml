@@ -69,7 +69,7 @@ groups:
   - alert: ChronikdNotHealthy
     for: 5m
     labels: {severity: warning}
-    expr: "max by (job, check) (chronikd_health_faults{job=\"chronikd\",check!~\"commits|coordinators|damage|disk-writes|impairments|limits|log-directories|strays\"}) > 0"
+    expr: "max by (job, check) (chronikd_health_faults{job=\"chronikd\",check!~\"commits|coordinators|damage|disk-writes|impairments|limits|log-directories|strays\"} or chronikd_health_faults{job=\"chronikd\",check=\"impairments\"} unless on (job, instance) chronikd_node_set_aside{job=\"chronikd\"} > 0 or chronikd_health_faults{job=\"chronikd\",check=\"log-directories\"} unless on (job, instance) kafka_log_logmanager_offlinelogdirectorycount{job=\"chronikd\"} > 0) > 0"
     annotations:
       summary: "The check {{$labels.check}} of chronikctl status has found a fault"
       description: "Apply the remedy that chronikctl status prints."

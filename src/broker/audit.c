@@ -126,8 +126,8 @@ static void audit_check_overflows(struct health_report *report, const struct con
             continue;
         }
         double age_s = (double)max_i64(now_ms - overflow->time_ms, 0) / 1000;
-        health_note(
-            report,
+        health_warn(
+            report, HEALTH_AUDIT_INCOMPLETE,
             arena_printf(report->arena,
                          "the %s section of the audit trail has dropped %" PRId64 " events before "
                          "their retention time, most recently %s ago; its largest contributor "
@@ -135,7 +135,7 @@ static void audit_check_overflows(struct health_report *report, const struct con
                          SECTIONS[i], overflow->n_events, health_duration(report->arena, age_s),
                          overflow->principal[0] != '\0' ? overflow->principal
                                                         : "clients without a login"),
-            advice_text(ADVICE_ENLARGE_TRAIL));
+            advice_of(ADVICE_ENLARGE_TRAIL, report->arena));
     }
 }
 
@@ -145,18 +145,19 @@ void audit_check_health(struct health_report *report)
     const struct config_layers config = api_config(api);
     uint64_t stalled_s = audit_stalled_ns(api) / NS_PER_S;
     if (stalled_s >= AUDIT_STALLED_S) {
-        health_fault(report,
-                     arena_printf(report->arena,
-                                  "node %d has been unable to write the audit trail for %s, and "
-                                  "does not acknowledge administrative changes; a restart would "
-                                  "lose its queued events",
-                                  (int)api->node_id,
-                                  health_duration(report->arena, (double)stalled_s)),
-                     problem_advice_for(PROBLEM_NO_CONTROLLER, api->node_id, report->arena));
+        health_warn(report, HEALTH_AUDIT_STALLED,
+                    arena_printf(report->arena,
+                                 "node %d has been unable to write the audit trail for %s, and "
+                                 "does not acknowledge administrative changes; a restart would "
+                                 "lose its queued events",
+                                 (int)api->node_id,
+                                 health_duration(report->arena, (double)stalled_s)),
+                    problem_advice_for(PROBLEM_NO_CONTROLLER, api->node_id, report->arena));
     } else if (image_level(report->image) < LEVEL_OF_TEAMS &&
                text_is(config_text(&config, SETTING_CHRONIK_AUDIT_ENABLE), "true")) {
-        health_note(report, text_of("the audit trail needs a higher " LEVEL_FEATURE),
-                    advice_text(ADVICE_UPGRADE));
+        health_warn(report, HEALTH_AUDIT_INCOMPLETE,
+                    text_of("the audit trail needs a higher " LEVEL_FEATURE),
+                    advice_of(ADVICE_UPGRADE, report->arena));
     }
     if (meta_is_controller(api->meta)) {
         audit_check_overflows(report, &config);

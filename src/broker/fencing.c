@@ -98,7 +98,7 @@ static void fencing_log(struct broker *broker)
         diag_warn(broker->diag, DIAG_BROKER,
                   "[%s] this node is %s; without a lease it refuses writes and deletes nothing; %s",
                   problem_info(problem)->id, reason->text,
-                  problem_advice_for(reason->remedy, broker->node_id, &arena).data);
+                  problem_advice_for(reason->remedy, broker->node_id, &arena).text.data);
         arena_release(&arena);
     } else if (reason != broker->fencing.logged) {
         diag_info(broker->diag, DIAG_BROKER, "this node holds a lease again");

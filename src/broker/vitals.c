@@ -237,7 +237,7 @@ void vitals_follow_impairment(struct broker *broker, const struct image_broker *
             broker->diag, DIAG_BROKER,
             "[%s] this node is set aside, because %s; other nodes take over its partitions; %s",
             problem_info(PROBLEM_NODE_IMPAIRED)->id, impairment_cause(impairment),
-            impairment_advice(impairment, self->id, &arena).data);
+            impairment_advice(impairment, self->id, &arena).text.data);
         arena_release(&arena);
     } else if (self->impairment == IMPAIRMENT_NONE && broker->replicas.facts.is_set_aside &&
                !self->fenced) {

@@ -18,11 +18,11 @@ const char *impairment_cause(enum impairment impairment)
     return CAUSES[(unsigned)impairment < IMPAIRMENT_COUNT ? impairment : IMPAIRMENT_NONE];
 }
 
-struct text impairment_advice(enum impairment impairment, int32_t node, struct arena *arena)
+struct remedy impairment_advice(enum impairment impairment, int32_t node, struct arena *arena)
 {
     switch (impairment) {
     case IMPAIRMENT_NO_DESCRIPTORS:
-        return advice_text(ADVICE_RAISE_OPEN_FILES);
+        return advice_of(ADVICE_RAISE_OPEN_FILES, arena);
     case IMPAIRMENT_FULL_DISK:
         return problem_advice_for(PROBLEM_DISK_FULL, node, arena);
     case IMPAIRMENT_BROKEN_LINK:

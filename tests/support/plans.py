@@ -27,12 +27,13 @@ class Recover:
         self.tool, self.subject, self.flags = Chronikctl(program), subject, flags
         self.is_cluster = hasattr(subject, "bootstrap")
 
-    def run(self, *words, code=None, **more):
+    def run(self, *words, code=None, command=None, **more):
         at = self.subject if self.is_cluster else None
         if hasattr(at, "running"):
             at = at[at.running()[-1]]
-        where = ["-b", at.bootstrap] if at else [self.subject]
-        return self.tool.run(at, "recover", *where, *self.flags, *words, code=code, **more)
+        where = ["-b", at.bootstrap] if at else [] if command else [self.subject]
+        return self.tool.run(at, *(command or ["recover"]), *where, *self.flags, *words, code=code,
+                             **more)
 
     def examine(self):
         """Returns a report without plans if the subject cannot be examined."""
@@ -67,8 +68,9 @@ class Recover:
             raise Failed("%s: %s" % (reason, report)) from None
 
     def apply(self, plan):
-        applied = json.loads(self.run("--apply", plan["id"], "--json", code=0).stdout)
-        if applied != plan:
+        command, = remedies.commands(plan)
+        applied = json.loads(self.run("--json", command=command, code=0).stdout)
+        if {**applied, "commands": plan["commands"]} != plan:  # the flags may be repeated
             raise Failed("%s was applied instead of %s" % (applied, plan))
         return plan
 

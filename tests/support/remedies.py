@@ -16,8 +16,10 @@ uncovered() names the entries without a scenario."""
 
 import fnmatch
 import functools
+import json
 import pathlib
 import re
+import shlex
 import subprocess
 
 from broker import ROOT, Failed, wait_until
@@ -32,6 +34,21 @@ _pending = {}
 
 # The same for advice, by its pattern: the commands that have printed it.
 _advised = {}
+
+
+def command_lines(row):
+    """Returns the commands of a JSON object without the program's name."""
+    return [line.removeprefix("chronikctl ") for line in row["commands"]]
+
+
+def commands(row):
+    """Like command_lines(), as lists of words."""
+    return [shlex.split(line) for line in command_lines(row)]
+
+
+def offered(messages):
+    """Like commands(), for the standard error of a command with --json."""
+    return commands({"commands": json.loads(messages.splitlines()[-1].removeprefix("commands: "))})
 
 
 def observe(recover, problems):
@@ -110,7 +127,7 @@ def follows(*keys):
 def advice():
     """Returns the texts by their keys."""
     entries = re.findall(r'^ADVICE\((\w+),((?:\s*".*")+)\)', ADVICE.read_text(), re.M)
-    return {key: "".join(re.findall(r'"(.*)"', text)) for key, text in entries}
+    return {key: "".join(re.findall(r'"(.*)"', text)).replace("`", "") for key, text in entries}
 
 
 def table():

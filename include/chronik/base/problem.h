@@ -6,12 +6,13 @@
 #ifndef CHRONIK_BASE_PROBLEM_H
 #define CHRONIK_BASE_PROBLEM_H
 
-#include <chronik/base/arena.h>
+#include <chronik/base/remedy.h>
 
 #define PROBLEM_MANUAL "docs/operate/recovery.md"
 
 /* Ends a remedy with a plan, which shows its loss before it is applied. */
-#define PROBLEM_PLAN(action) "apply the plan " action " of chronikctl recover"
+#define PROBLEM_PLAN(action) "apply the plan " action " of `" PROBLEM_PLAN_COMMAND "`"
+#define PROBLEM_PLAN_COMMAND "chronikctl recover"
 
 enum problem {
     PROBLEM_NONE,
@@ -28,20 +29,14 @@ enum advice {
     ADVICE_COUNT,
 };
 
-/* All texts except the id are full sentences. A command ends its text, and has no period. */
+/* All texts except the id are full sentences. A command ends its text, and has no period.
+ * The remedy and the last resort are patterns (remedy.h). */
 struct problem_info {
     const char *id;
     const char *cause;
     const char *remedy;
     const char *last_resort; /* if the remedy is impossible; may be NULL */
     const char *loss; /* what consent does and loses; NULL if consent cannot solve the problem */
-};
-
-/* What a problem is about. The fields are those of a fact in DescribeHealth. */
-struct problem_subject {
-    int32_t node; /* -1: none */
-    struct text topic, path, value;
-    int64_t end;
 };
 
 #define PROBLEM_SUBJECT(fact)                                                                      \
@@ -54,31 +49,29 @@ const struct problem_info *problem_info(enum problem problem);
 /* Returns PROBLEM_NONE if the id is unknown. */
 enum problem problem_find(struct text id);
 
-/* Returns the remedy for `n` subjects, with these variables replaced:
- *
- *   {nodes}                  "node 2" or "nodes 2, 3"
- *   {topics}                 the topics, as the words of a command that ends the text
- *   {path}, {value}, {end}   those of the first subject
- *   {node}                   the id of its node */
-struct text problem_remedy(enum problem problem, const struct problem_subject *subjects, size_t n,
-                           struct arena *arena);
+/* Returns the remedy for `n` subjects. */
+struct remedy problem_remedy(enum problem problem, const struct problem_subject *subjects, size_t n,
+                             struct arena *arena);
 
 /* Like problem_remedy(), as an item of a list: it begins in lower case, and has no final period. */
-struct text problem_advice(enum problem problem, const struct problem_subject *subjects, size_t n,
-                           bool with_last_resort, struct arena *arena);
+struct remedy problem_advice(enum problem problem, const struct problem_subject *subjects, size_t n,
+                             bool with_last_resort, struct arena *arena);
 
 /* Like problem_advice(), with the last resort, for a problem of one node. */
-struct text problem_advice_for(enum problem problem, int32_t node, struct arena *arena);
+struct remedy problem_advice_for(enum problem problem, int32_t node, struct arena *arena);
 
 /* Returns an entry of advice.def for `n` subjects, with its variables replaced. */
-struct text advice_for(enum advice advice, const struct problem_subject *subjects, size_t n,
-                       struct arena *arena);
+struct remedy advice_for(enum advice advice, const struct problem_subject *subjects, size_t n,
+                         struct arena *arena);
 
 /* Like advice_for(), for one subject: ADVISE(ADVICE_END_DRAIN, arena, .node = 2) */
 #define ADVISE(advice, arena, ...)                                                                 \
     advice_for(advice, &(const struct problem_subject){ __VA_ARGS__ }, 1, arena)
 
-/* Returns an entry without variables. */
+/* Like advice_for(), for an entry without variables. */
+struct remedy advice_of(enum advice advice, struct arena *arena);
+
+/* Returns an entry that has neither variables nor commands. */
 struct text advice_text(enum advice advice);
 
 /* Returns true if one remedy covers both subjects. */

@@ -94,4 +94,10 @@ void consent_watch(struct broker *broker);
 /* Appends the lines of the plan, if there is a plan: the problems, and then the choices. */
 void consent_describe(const struct broker *broker, struct buf *to);
 
+/* Returns the plan that the node shows, or NULL. */
+const struct node_plan *consent_plan(const struct broker *broker);
+
+/* Appends the command that shows the plan. */
+void consent_put_command(const struct broker *broker, struct buf *to);
+
 #endif

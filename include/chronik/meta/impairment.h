@@ -7,7 +7,7 @@
 #ifndef CHRONIK_META_IMPAIRMENT_H
 #define CHRONIK_META_IMPAIRMENT_H
 
-#include <chronik/base/arena.h>
+#include <chronik/base/remedy.h>
 #include <chronik/meta/image.h>
 
 /* The values are stored in the metadata. */
@@ -44,7 +44,7 @@ static inline bool impairment_can_write(enum impairment impairment)
 /* Return a clause such as "its disk is full", and the advice for the node. They accept any value
  * that the metadata has, also a value of a later release. */
 const char *impairment_cause(enum impairment impairment);
-struct text impairment_advice(enum impairment impairment, int32_t node, struct arena *arena);
+struct remedy impairment_advice(enum impairment impairment, int32_t node, struct arena *arena);
 
 /* Returns true if the broker is impaired, and the partition can do without it: the members of
  * the ISR that can write are at least `need`. A slow broker is spared only by unimpaired members,

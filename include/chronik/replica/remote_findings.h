@@ -26,7 +26,8 @@ struct remote_loss {
 struct remote_finding {
     bool is_fault;     /* records cannot be read, or are not copied */
     const char *topic; /* that the texts name; or NULL */
-    struct text message, remedy;
+    struct text message;
+    struct remedy remedy;
     struct remote_loss loss;
     enum problem problem;    /* PROBLEM_NONE: the texts say it all */
     struct text key, target; /* of an object or a prefix, and where it belongs; may be null */

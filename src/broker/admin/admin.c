@@ -1,6 +1,7 @@
 /* The HTTP listener for monitoring: liveness, readiness and metrics. */
 #include "broker/internal.h"
 
+#include <chronik/base/json.h>
 #include <chronik/base/version.h>
 #include <chronik/io/offload.h>
 #include <chronik/wire/api.h>
@@ -75,18 +76,47 @@ void admin_describe_pages(struct broker *broker, struct request *request)
     scrape_describe(broker, request);
 }
 
+/* The JSON form omits the command for consent: a script must first read the plan's losses. */
+static void admin_answer_probe(struct broker *broker, struct http_request *request, bool is_in_sync)
+{
+    struct http_reply reply = admin_probe(broker, is_in_sync);
+    if (request->query != NULL && strcmp(request->query, "format=json") == 0) {
+        const struct node_plan *plan = consent_plan(broker);
+        struct buf message = reply.body, command = { 0 };
+        struct json_writer w = { .out = &reply.body };
+        reply.body = (struct buf){ 0 };
+        reply.content_type = "application/json";
+        json_begin_object(&w, NULL);
+        json_put_text(&w, "message", text_trim(text_part((char *)message.data, message.len)));
+        json_begin_array(&w, "problems");
+        for (enum problem problem = PROBLEM_NONE + 1; problem < PROBLEM_COUNT; problem++) {
+            if (plan != NULL && node_plan_has(plan, problem)) {
+                json_put_string(&w, NULL, problem_info(problem)->id);
+            }
+        }
+        json_end_array(&w);
+        if (plan != NULL) {
+            consent_put_command(broker, &command);
+        }
+        remedy_put_commands(&w, "commands", text_part((char *)command.data, command.len));
+        json_end_object(&w);
+        json_end_line(&w);
+        buf_release(&message);
+        buf_release(&command);
+    }
+    http_respond(request, &reply);
+}
+
 static void admin_readyz(struct broker *broker, struct http_request *request)
 {
-    struct http_reply reply = admin_probe(broker, broker->replicas.catch_up.done);
-    http_respond(request, &reply);
+    admin_answer_probe(broker, request, broker->replicas.catch_up.done);
 }
 
 /* A container has one health check, which both paces rollouts and causes restarts. A restart would
  * not help a replica that has fallen behind. */
 static void admin_healthz(struct broker *broker, struct http_request *request)
 {
-    struct http_reply reply = admin_probe(broker, broker->replicas.catch_up.has_been_done);
-    http_respond(request, &reply);
+    admin_answer_probe(broker, request, broker->replicas.catch_up.has_been_done);
 }
 
 static void admin_metrics(struct broker *broker, struct http_request *request)

@@ -40,7 +40,7 @@ struct describe_health_response_fact *health_about(struct health_report *report,
     return fact;
 }
 
-struct text health_advice(const struct health_report *report)
+struct remedy health_advice(const struct health_report *report)
 {
     size_t n = (size_t)report->n_facts;
     struct problem_subject *subjects = arena_alloc_array(report->arena, n, sizeof *subjects);
@@ -51,32 +51,35 @@ struct text health_advice(const struct health_report *report)
     return problem_advice(problem_find(report->facts->problem), subjects, n, true, report->arena);
 }
 
-static void health_warn(struct health_report *report, struct text message, struct text remedy,
-                        bool is_fault)
+static enum remedy_kind health_remedy_kind(const struct health_report *report,
+                                           const struct remedy *remedy)
 {
+    if (report->n_facts == 0 || (int)problem_find(report->facts->problem) != remedy->problem) {
+        return REMEDY_SPECIFIC;
+    }
+    return remedy->has_last_resort ? REMEDY_LAST_RESORT : REMEDY_STANDARD;
+}
+
+void health_warn(struct health_report *report, enum health_condition condition, struct text message,
+                 struct remedy remedy)
+{
+    check(strcmp(health_conditions[condition].check, report->check) == 0);
+    bool is_fault = health_conditions[condition].severity == SEVERITY_FAULT;
     int32_t *n = is_fault ? &report->n_faults : &report->n_notes;
     if (++*n <= FINDINGS_MAX && report->request != NULL) {
         struct describe_health_response *out = report->request->reply;
         out->warnings[out->n_warnings++] = (struct describe_health_response_warning){
             .check = text_of(report->check),
             .message = message,
-            .remedy = remedy,
+            .remedy = remedy.text,
+            .remedy_kind = (int8_t)health_remedy_kind(report, &remedy),
+            .commands = remedy.commands.len > 0 ? remedy.commands : text_of(""),
             .is_fault = is_fault,
             .facts = report->facts,
             .n_facts = report->n_facts,
         };
     }
     report->n_facts = 0;
-}
-
-void health_note(struct health_report *report, struct text message, struct text remedy)
-{
-    health_warn(report, message, remedy, false);
-}
-
-void health_fault(struct health_report *report, struct text message, struct text remedy)
-{
-    health_warn(report, message, remedy, true);
 }
 
 void health_pass(struct health_report *report, struct text message)
@@ -146,22 +149,22 @@ static void health_check_clock(struct health_report *report)
     int32_t id = report->broker->node_id;
     double offset_s = health_clock_offset_s(report->broker);
     if (fabs(offset_s) > CLOCK_OFFSET_MAX_S) {
-        health_note(report,
+        health_warn(report, HEALTH_CLOCK_DIFFERS,
                     arena_printf(report->arena, "node %" PRId32 " is %s %s the other nodes", id,
                                  health_duration(report->arena, fabs(offset_s)),
                                  offset_s > 0 ? "ahead of" : "behind"),
-                    advice_text(ADVICE_CORRECT_CLOCK));
+                    advice_of(ADVICE_CORRECT_CLOCK, report->arena));
     }
     int64_t now_ms, ahead_ms;
     if (trusted_clock_check(&report->broker->retention.clock, &now_ms, &ahead_ms) ==
         CLOCK_UNCONFIRMED) {
-        health_note(
-            report,
+        health_warn(
+            report, HEALTH_CLOCK_UNCONFIRMED,
             arena_printf(report->arena,
                          "node %" PRId32 " was off or its clock has jumped by %s, so its "
                          "older data expires late until chronik.clock.patience.ms has passed",
                          id, health_duration(report->arena, (double)ahead_ms / 1000)),
-            advice_text(ADVICE_CORRECT_CLOCK));
+            advice_of(ADVICE_CORRECT_CLOCK, report->arena));
     }
 }
 
@@ -193,7 +196,7 @@ static void health_log_unset_bucket(struct broker *broker)
         const struct problem_subject self = { .node = broker->node_id };
         struct arena arena = { 0 };
         diag_warn(broker->diag, DIAG_BROKER, "[%s] %s %s", info->id, info->cause,
-                  problem_remedy(PROBLEM_BUCKET_UNSET, &self, 1, &arena).data);
+                  problem_remedy(PROBLEM_BUCKET_UNSET, &self, 1, &arena).text.data);
         arena_release(&arena);
     }
 }
@@ -220,7 +223,7 @@ static void health_check_disk(struct health_report *report)
 {
     double full_in_s = health_disk_full_in_s(report->broker);
     if (full_in_s < WEEK_S && !report->has_full_disk) {
-        health_note(report,
+        health_warn(report, HEALTH_DISK_GROWTH,
                     arena_printf(
                         report->arena, "the disk of node %" PRId32 " is full in %s at today's rate",
                         report->broker->node_id, health_duration(report->arena, full_in_s)),
@@ -243,15 +246,14 @@ static void health_check_certificates(struct health_report *report)
         if (has_expired) {
             health_about(report, PROBLEM_CERTIFICATE_EXPIRED);
         }
-        health_warn(report,
+        health_warn(report, has_expired ? HEALTH_CERTIFICATE_EXPIRED : HEALTH_CERTIFICATE_EXPIRING,
                     arena_printf(report->arena,
                                  "the certificate of listener %s on node %" PRId32 " %s %s%s",
                                  listener, broker->node_id, has_expired ? "expired" : "expires in",
                                  span, has_expired ? " ago" : ""),
-                    advice_text(cluster_ca_certifies(broker, listener)
-                                    ? ADVICE_RENEW_AUTHORITY
-                                    : ADVICE_REPLACE_CERTIFICATE),
-                    has_expired);
+                    advice_of(cluster_ca_certifies(broker, listener) ? ADVICE_RENEW_AUTHORITY
+                                                                     : ADVICE_REPLACE_CERTIFICATE,
+                              report->arena));
     }
 }
 
@@ -283,9 +285,8 @@ static void health_check_keys(struct health_report *report)
         if (is_fault) {
             health_about(report, PROBLEM_KEYS_MISSING);
         }
-        health_warn(report, message,
-                    problem_advice_for(PROBLEM_KEYS_MISSING, broker->node_id, report->arena),
-                    is_fault);
+        health_warn(report, is_fault ? HEALTH_KEYS_MISSING : HEALTH_KEYS_STALE, message,
+                    problem_advice_for(PROBLEM_KEYS_MISSING, broker->node_id, report->arena));
     }
 }
 
@@ -311,7 +312,11 @@ static void health_check_clients(struct health_report *report)
     size_t n = connections_hammering(connections, now_ns, &worst);
     if (n > 0) {
         const char *client = health_quote(arena, worst->client_id);
-        health_note(report,
+        struct text id = text_of(worst->client_id != NULL ? worst->client_id : "");
+        if (text_is(id, "*")) {
+            id = TEXT_NULL; /* the command would set the default quota of all clients */
+        }
+        health_warn(report, HEALTH_CLIENT_FLOODS,
                     arena_printf(arena,
                                  "client %s at %s sends node %" PRId32
                                  " %.0f requests a second without data (%s)%s",
@@ -319,13 +324,13 @@ static void health_check_clients(struct health_report *report)
                                  traffic_rates(&worst->traffic, now_ns).requests,
                                  worst->last_api->wire->name,
                                  n > 1 ? "; so do other connections" : ""),
-                    ADVISE(ADVICE_LIMIT_REQUESTS, arena, .value = text_of(client)));
+                    ADVISE(ADVICE_LIMIT_REQUESTS, arena, .value = id));
     }
     double closes = traffic_rates(&connections->churn.closes, now_ns).requests;
     if (connections->churn.closes.previous.requests >
         HAMMER_CLOSES_PER_S * (TRAFFIC_WINDOW_NS / NS_PER_S)) {
         net_format_ip(&connections->churn.address, host);
-        health_note(report,
+        health_warn(report, HEALTH_CLIENT_FLOODS,
                     arena_printf(arena,
                                  "node %" PRId32 " gets %.0f short connections a second, among "
                                  "them those of client %s at %s",
@@ -340,7 +345,8 @@ static void health_check_clients(struct health_report *report)
 static void health_check_size(struct health_report *report)
 {
     if (image_broker_count(report->image) == 2) {
-        health_note(report, text_of("with two nodes, writes stop while one of them is down"),
+        health_warn(report, HEALTH_TWO_NODES,
+                    text_of("with two nodes, writes stop while one of them is down"),
                     ADVISE(ADVICE_ADD_NODES, report->arena, .end = 3));
     }
 }
@@ -349,9 +355,9 @@ static void health_check_size(struct health_report *report)
 static void health_check_site(struct health_report *report)
 {
     if (site_is_copy(site_record_of(report->image)) && broker_bucket_url(report->broker).len == 0) {
-        health_note(report,
+        health_warn(report, HEALTH_CLUSTER_COPY,
                     text_of("this cluster is a copy: it never contacts the original's nodes"),
-                    text_of(""));
+                    REMEDY_EMPTY);
     }
 }
 
@@ -378,12 +384,12 @@ static void health_check_tokens(struct health_report *report)
         }
     }
     if (n > 0) {
-        health_note(
-            report,
+        health_warn(
+            report, HEALTH_TOKEN_EXPIRING,
             arena_printf(report->arena, "%zu delegation %s in %s", n,
                          n == 1 ? "token expires" : "tokens expire soon, the first",
                          health_duration(report->arena, (double)(first_ms - now_ms) / 1000)),
-            advice_text(ADVICE_RENEW_TOKENS));
+            advice_of(ADVICE_RENEW_TOKENS, report->arena));
     }
 }
 
@@ -394,12 +400,12 @@ static void health_check_producers(struct health_report *report)
         return;
     }
     health_about(report, PROBLEM_MEMORY_EXHAUSTED);
-    health_fault(report,
-                 arena_printf(report->arena,
-                              "new idempotent producers wait on node %" PRId32
-                              ", because the producers of the last %d minutes fill their memory",
-                              report->broker->node_id, PRODUCER_RETRY_MS / 60000),
-                 advice_text(ADVICE_KEEP_PRODUCERS));
+    health_warn(report, HEALTH_MEMORY_EXHAUSTED,
+                arena_printf(report->arena,
+                             "new idempotent producers wait on node %" PRId32
+                             ", because the producers of the last %d minutes fill their memory",
+                             report->broker->node_id, PRODUCER_RETRY_MS / 60000),
+                advice_of(ADVICE_KEEP_PRODUCERS, report->arena));
 }
 
 static void health_check_memory(struct health_report *report)
@@ -409,13 +415,13 @@ static void health_check_memory(struct health_report *report)
         const struct memory_wait *wait = &server_counters(report->broker->server)->waits[kind];
         if (wait->longest_ns >= MEMORY_WAIT_LONG_NS) {
             health_about(report, PROBLEM_MEMORY_EXHAUSTED);
-            health_fault(report,
-                         arena_printf(report->arena,
-                                      "clients of node %" PRId32 " have been waiting up to %" PRIu64
-                                      " s for memory for %s",
-                                      report->broker->node_id, wait->longest_ns / NS_PER_S,
-                                      memory_kind_name(kind)),
-                         advice_text(ADVICE_RAISE_MEMORY));
+            health_warn(report, HEALTH_MEMORY_EXHAUSTED,
+                        arena_printf(report->arena,
+                                     "clients of node %" PRId32 " have been waiting up to %" PRIu64
+                                     " s for memory for %s",
+                                     report->broker->node_id, wait->longest_ns / NS_PER_S,
+                                     memory_kind_name(kind)),
+                        advice_of(ADVICE_RAISE_MEMORY, report->arena));
         }
     }
 }
@@ -528,23 +534,33 @@ void health_name_missing_voters(const struct broker *broker, struct buf *to)
     }
 }
 
-static void health_explain_wait(struct broker *broker, struct buf *to)
+/* chronikctl up to release 1.1 recognizes these texts by their first words. */
+static enum node_wait health_explain_wait(struct broker *broker, struct buf *to)
 {
     if (broker->state > BROKER_SERVING) {
         buf_printf(to, "the end of its shutdown");
-    } else if (broker->state == BROKER_RECOVERING) {
+        return NODE_WAIT_SHUTDOWN;
+    }
+    if (broker->state == BROKER_RECOVERING) {
         buf_printf(to, "the recovery of its log directory");
-    } else if (broker->membership.join_client != NULL) {
+        return NODE_WAIT_RECOVERY;
+    }
+    if (broker->membership.join_client != NULL) {
         buf_printf(to, "its admission to a cluster");
-    } else if (callers_hold_node(broker)) {
+        return NODE_WAIT_ADMISSION;
+    }
+    if (callers_hold_node(broker)) {
         buf_printf(to, "its admission to a cluster, since it is empty. %s",
                    broker->membership.call.text);
-    } else if (broker->state == BROKER_JOINING) {
+        return NODE_WAIT_EMPTY;
+    }
+    if (broker->state == BROKER_JOINING) {
         buf_printf(to, "a majority of the voters");
         health_name_missing_voters(broker, to);
-    } else {
-        buf_printf(to, "the other nodes to report the topics in their directories");
+        return NODE_WAIT_MAJORITY;
     }
+    buf_printf(to, "the other nodes to report the topics in their directories");
+    return NODE_WAIT_REPORTS;
 }
 
 void health_respond(struct request *request)
@@ -556,7 +572,7 @@ void health_respond(struct request *request)
                                     .arena = &request->arena };
     if (broker->state != BROKER_SERVING) {
         struct buf reason = { 0 };
-        health_explain_wait(broker, &reason);
+        out->wait = (int8_t)health_explain_wait(broker, &reason);
         out->waiting_for = arena_text(&request->arena, text_part((char *)reason.data, reason.len));
         buf_release(&reason);
     }

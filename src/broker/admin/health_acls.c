@@ -12,7 +12,7 @@ void health_check_acls(struct health_report *report)
                                       .pattern = ACL_ANY_PATTERN,
                                       .operation = ACL_ANY_OPERATION,
                                       .permission = ACL_DENY };
-    const struct text remedy = advice_text(ADVICE_CORRECT_ACL);
+    const struct remedy remedy = advice_of(ADVICE_CORRECT_ACL, report->arena);
     const struct acl *acl = image_acl(report->image);
     size_t n_futile = acl_count_futile_denials(acl), n_noted = 0;
     struct acl_rule *rules = NULL;
@@ -20,12 +20,13 @@ void health_check_acls(struct health_report *report)
     for (size_t i = 0; i < n && n_noted < ACLS_NOTES_MAX; i++) {
         if (acl_rule_is_futile(&rules[i])) {
             n_noted++;
-            health_note(report, acl_describe_futility(&rules[i], report->arena), remedy);
+            health_warn(report, HEALTH_ACL_FUTILE, acl_describe_futility(&rules[i], report->arena),
+                        remedy);
         }
     }
     if (n_futile > ACLS_NOTES_MAX) {
-        health_note(report,
+        health_warn(report, HEALTH_ACL_FUTILE,
                     arena_printf(report->arena, "%zu deny ACLs in all cannot match", n_futile),
-                    text_of(""));
+                    REMEDY_EMPTY);
     }
 }

@@ -12,7 +12,8 @@ enum {
 };
 
 struct commits_stall {
-    struct text cause, remedy;
+    struct text cause;
+    struct remedy remedy;
     struct health_names names;
 };
 
@@ -42,7 +43,7 @@ static struct text commits_name_followers(const struct partition *p, struct aren
 }
 
 static void commits_explain(const struct partition *p, struct arena *arena, struct text *ret_cause,
-                            struct text *ret_remedy)
+                            struct remedy *ret_remedy)
 {
     struct text followers = commits_name_followers(p, arena);
     struct text awaited = followers;
@@ -77,7 +78,8 @@ void health_check_commits(struct health_report *report)
         if (p->role != PARTITION_LEADER || p->log == NULL) {
             continue;
         }
-        struct text cause, remedy;
+        struct text cause;
+        struct remedy remedy;
         commits_explain(p, arena, &cause, &remedy);
         size_t i = 0;
         while (i < n_stalls && !text_equal(stalls[i].cause, cause)) {
@@ -92,14 +94,13 @@ void health_check_commits(struct health_report *report)
     }
     for (size_t i = 0; i < n_stalls; i++) {
         health_about_names(report, PROBLEM_PARTITION_STALLED, &stalls[i].names, "");
-        health_fault(
-            report,
-            arena_printf(arena,
-                         "the high watermark of %s has not advanced for %d s: node %" PRId32
-                         " waits for %s",
-                         health_names_text(arena, &stalls[i].names), COMMITS_STALL_S,
-                         broker->node_id, stalls[i].cause.data),
-            stalls[i].remedy);
+        health_warn(report, HEALTH_COMMITS_STALLED,
+                    arena_printf(arena,
+                                 "the high watermark of %s has not advanced for %d s: node %" PRId32
+                                 " waits for %s",
+                                 health_names_text(arena, &stalls[i].names), COMMITS_STALL_S,
+                                 broker->node_id, stalls[i].cause.data),
+                    stalls[i].remedy);
     }
     health_pass(report, text_of("no high watermark is stalled"));
 }

@@ -11,10 +11,10 @@ static void health_report_offline(struct health_report *report, const char *path
     const struct broker *broker = report->broker;
     health_about(report, PROBLEM_DIRECTORY_OFFLINE)->path =
         arena_text(report->arena, text_of(path));
-    health_fault(report,
-                 arena_printf(report->arena, "the log directory %s of node %" PRId32 " is offline",
-                              path, broker->node_id),
-                 health_advice(report));
+    health_warn(report, HEALTH_DIRECTORY_OFFLINE,
+                arena_printf(report->arena, "the log directory %s of node %" PRId32 " is offline",
+                             path, broker->node_id),
+                health_advice(report));
 }
 
 static const char *health_twin_name(const struct health_report *report, const char *topic)
@@ -43,14 +43,14 @@ static void health_report_twins(struct health_report *report)
             continue;
         }
         named[n++] = p->topic;
-        health_fault(report,
-                     arena_printf(report->arena,
-                                  "the topic %s gets no log on node %" PRId32 ", because the file "
-                                  "system of %s ignores case, and the topic %s has that directory",
-                                  health_twin_name(report, p->topic->name), broker->node_id,
-                                  store_path(p->dir.store),
-                                  health_twin_name(report, log_topic(twin).data)),
-                     advice_text(ADVICE_DELETE_TWIN));
+        health_warn(report, HEALTH_NAMES_COLLIDE,
+                    arena_printf(report->arena,
+                                 "the topic %s gets no log on node %" PRId32 ", because the file "
+                                 "system of %s ignores case, and the topic %s has that directory",
+                                 health_twin_name(report, p->topic->name), broker->node_id,
+                                 store_path(p->dir.store),
+                                 health_twin_name(report, log_topic(twin).data)),
+                    advice_of(ADVICE_DELETE_TWIN, report->arena));
     }
 }
 
@@ -59,12 +59,12 @@ static void health_report_kept_logs(struct health_report *report, const struct s
     size_t n;
     stray_dirs(store, &n);
     if (n > 0) {
-        health_note(report,
+        health_warn(report, HEALTH_DRAIN_INCOMPLETE,
                     arena_printf(report->arena,
                                  "the drained directory %s of node %" PRId32 " has %zu kept or "
                                  "stray log%s, which a drain does not move",
                                  store_path(store), report->broker->node_id, n, n > 1 ? "s" : ""),
-                    advice_text(ADVICE_MOVE_KEPT_LOGS));
+                    advice_of(ADVICE_MOVE_KEPT_LOGS, report->arena));
     }
 }
 
@@ -85,12 +85,12 @@ void health_check_directories(struct health_report *report)
         }
     }
     if (log_dirs_is_listed(&broker->replicas, SETTING_CHRONIK_DRAINED_LOG_DIRS, broker->store)) {
-        health_note(report,
+        health_warn(report, HEALTH_DRAIN_INCOMPLETE,
                     arena_printf(report->arena,
                                  "the metadata of node %" PRId32 " stays in %s, and its own files "
                                  "in %s: a drain moves only replicas",
                                  broker->node_id, broker->options->raft_dir,
                                  store_path(broker->store)),
-                    advice_text(ADVICE_MOVE_METADATA));
+                    advice_of(ADVICE_MOVE_METADATA, report->arena));
     }
 }

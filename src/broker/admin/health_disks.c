@@ -238,18 +238,18 @@ static void health_check_dir(struct health_report *report, struct text dir, uint
     is_full = is_full || file_error_is_full(error);
     if (hangs || (!is_full && pending_ns > fencing_hang_ns(broker))) {
         health_about(report, PROBLEM_DISK_FAILED)->path = dir;
-        health_fault(report, arena_printf(arena, "the disk of %s hangs", where),
-                     health_advice(report));
+        health_warn(report, HEALTH_DISK_UNWRITABLE,
+                    arena_printf(arena, "the disk of %s hangs", where), health_advice(report));
     } else if (is_full) {
         report->has_full_disk = true;
         health_about(report, PROBLEM_DISK_FULL)->path = dir;
-        health_fault(report, arena_printf(arena, "the disk of %s is full", where),
-                     health_advice(report));
+        health_warn(report, HEALTH_DISK_UNWRITABLE,
+                    arena_printf(arena, "the disk of %s is full", where), health_advice(report));
     } else if (error != 0) {
         health_about(report, PROBLEM_DISK_FAILED)->path = dir;
-        health_fault(report,
-                     arena_printf(arena, "the disk of %s fails: %s", where, strerror(-error)),
-                     health_advice(report));
+        health_warn(report, HEALTH_DISK_UNWRITABLE,
+                    arena_printf(arena, "the disk of %s fails: %s", where, strerror(-error)),
+                    health_advice(report));
     }
 }
 
@@ -276,10 +276,11 @@ void health_check_disk_writes(struct health_report *report)
     health_pass(report, text_of("no disk hangs or is full"));
 }
 
-struct text health_remedy_with_space(const struct health_report *report, struct text remedy)
+struct remedy health_remedy_with_space(const struct health_report *report, struct remedy remedy)
 {
-    if (!report->has_full_disk || remedy.len == 0) {
+    if (!report->has_full_disk || remedy.text.len == 0) {
         return remedy;
     }
-    return ADVISE(ADVICE_FREE_SPACE_FIRST, report->arena, .value = remedy);
+    return remedy_join(advice_of(ADVICE_FREE_SPACE_FIRST, report->arena), " ", remedy,
+                       report->arena);
 }

@@ -22,7 +22,7 @@ struct limit_use {
     const char *limit;             /* "their memory" */
     const struct holders *holders; /* NULL: users do not matter */
     uint64_t used, max;
-    struct text remedy;
+    struct remedy remedy;
     struct slots *slots; /* NULL: nothing is displaced */
 };
 
@@ -52,7 +52,7 @@ static const struct holder *limits_find_idlest(const struct health_report *repor
 }
 
 static void limits_report(struct health_report *report, const struct limit_use *use,
-                          struct text message, bool is_fault)
+                          struct text message, enum health_condition condition)
 {
     const struct holder *holder = limits_find_holder(use);
     struct text user = TEXT_NULL;
@@ -71,13 +71,11 @@ static void limits_report(struct health_report *report, const struct limit_use *
         message = arena_printf(report->arena, "%.*s (the user %.*s holds %" PRIu64 " %%)",
                                TEXT_ARG(message), TEXT_ARG(user), percent);
     }
-    if (is_fault) {
+    if (condition == HEALTH_LIMIT_REACHED) {
         struct describe_health_response_fact *fact = health_about(report, PROBLEM_LIMIT_REACHED);
         fact->value = holder != NULL ? user : fact->value;
-        health_fault(report, message, use->remedy);
-    } else {
-        health_note(report, message, use->remedy);
     }
+    health_warn(report, condition, message, use->remedy);
 }
 
 static void limits_fault(struct health_report *report, const struct limit_use *use,
@@ -86,7 +84,7 @@ static void limits_fault(struct health_report *report, const struct limit_use *u
     limits_report(report, use,
                   arena_printf(report->arena, "node %" PRId32 " refuses %s, because %s",
                                report->broker->node_id, refused, why),
-                  true);
+                  HEALTH_LIMIT_REACHED);
 }
 
 static void limits_note_if_nearly_full(struct health_report *report, const struct limit_use *use)
@@ -96,7 +94,7 @@ static void limits_note_if_nearly_full(struct health_report *report, const struc
         limits_report(report, use,
                       arena_printf(report->arena, "%s use %" PRIu64 " %% of %s on node %" PRId32,
                                    use->owners, percent, use->limit, report->broker->node_id),
-                      false);
+                      HEALTH_LIMIT_NEAR);
     }
 }
 
@@ -127,7 +125,7 @@ static void limits_check_accounts(struct health_report *report)
                                        account->used,
                                        LIMITS_ACCOUNTS[i].is_cache ? account->known_max
                                                                    : account->max,
-                                       advice_text(LIMITS_ACCOUNTS[i].advice),
+                                       advice_of(LIMITS_ACCOUNTS[i].advice, report->arena),
                                        NULL };
         if (account->refused_ns != 0 &&
             loop_now_ns(broker->loop) - account->refused_ns < LIMITS_REFUSAL_S * NS_PER_S) {
@@ -198,7 +196,7 @@ static void limits_check_connections(struct health_report *report)
         .holders = &server_slots(server)->all,
         .used = n_open,
         .max = max,
-        .remedy = advice_text(ADVICE_RAISE_OPEN_FILES),
+        .remedy = advice_of(ADVICE_RAISE_OPEN_FILES, report->arena),
         .slots = server_slots(server),
     };
     if (config_number(&config, SETTING_MAX_CONNECTIONS) == (int64_t)max) {
@@ -258,7 +256,8 @@ void health_check_limits(struct health_report *report)
     limits_check_addresses(report);
     limits_check_share_sessions(report);
     if (process_lacks_descriptors()) {
-        const struct limit_use use = { .remedy = advice_text(ADVICE_RAISE_OPEN_FILES) };
+        const struct limit_use use = { .remedy =
+                                           advice_of(ADVICE_RAISE_OPEN_FILES, report->arena) };
         limits_fault(report, &use, "new connections", "it has no free file descriptor");
     }
     health_pass(report, text_of("none is reached"));

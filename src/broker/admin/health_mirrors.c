@@ -56,8 +56,8 @@ static struct mirrors_finding mirrors_topic_note(const struct mirror_status *s, 
 }
 
 /* Adds the fact, and returns its advice. `topic` is empty for the whole mirror. */
-static struct text mirrors_about(struct health_report *report, enum problem problem,
-                                 const char *mirror, const char *topic, bool with_last_resort)
+static struct remedy mirrors_about(struct health_report *report, enum problem problem,
+                                   const char *mirror, const char *topic, bool with_last_resort)
 {
     if (problem == PROBLEM_NONE) {
         const struct problem_subject subject = { .topic = text_of(topic),
@@ -73,7 +73,7 @@ static struct text mirrors_about(struct health_report *report, enum problem prob
 static void
 mirrors_check_topics(struct health_report *report, const struct mirror_status *statuses, size_t n,
                      struct mirrors_finding (*find)(const struct mirror_status *, struct arena *),
-                     void (*add)(struct health_report *, struct text, struct text))
+                     enum health_condition condition)
 {
     for (size_t i = 0, n_found = 0; i < n && n_found < MIRRORS_FINDINGS_MAX; i++) {
         const struct image_topic *topic = statuses[i].topic;
@@ -82,13 +82,13 @@ mirrors_check_topics(struct health_report *report, const struct mirror_status *s
             continue;
         }
         bool may_name = health_may_name(report, topic->name);
-        struct text advice =
+        struct remedy advice =
             mirrors_about(report, f.problem, topic->mirror, may_name ? topic->name : "",
                           f.problem != PROBLEM_MIRROR_STALLED);
-        add(report,
-            arena_printf(report->arena, "%s of the mirror %s %s",
-                         may_name ? topic->name : "a topic", topic->mirror, f.text),
-            advice);
+        health_warn(report, condition,
+                    arena_printf(report->arena, "%s of the mirror %s %s",
+                                 may_name ? topic->name : "a topic", topic->mirror, f.text),
+                    advice);
         n_found++;
     }
 }
@@ -115,10 +115,11 @@ void mirrors_check_health(struct health_report *report)
         struct text message = arena_printf(
             report->arena, "node %" PRId32 " cannot use the source of the mirror %s: %s",
             report->broker->node_id, mirror->name, outage);
-        struct text advice =
+        struct remedy advice =
             mirrors_about(report, PROBLEM_MIRROR_STALLED, mirror->name, "", is_copying);
-        (is_copying ? health_fault : health_note)(report, message, advice);
+        health_warn(report, is_copying ? HEALTH_MIRROR_FAILED : HEALTH_MIRROR_BEHIND, message,
+                    advice);
     }
-    mirrors_check_topics(report, statuses, n, mirrors_topic_fault, health_fault);
-    mirrors_check_topics(report, statuses, n, mirrors_topic_note, health_note);
+    mirrors_check_topics(report, statuses, n, mirrors_topic_fault, HEALTH_MIRROR_FAILED);
+    mirrors_check_topics(report, statuses, n, mirrors_topic_note, HEALTH_MIRROR_BEHIND);
 }

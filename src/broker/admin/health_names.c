@@ -56,13 +56,13 @@ const char *health_names_text(struct arena *arena, const struct health_names *na
                : arena_printf(arena, "%s and %zu more", text, names->n - n_named).data;
 }
 
-struct text health_names_advice(struct arena *arena, const struct health_names *names,
-                                enum advice advice)
+struct remedy health_names_advice(struct arena *arena, const struct health_names *names,
+                                  enum advice advice)
 {
     struct problem_subject subjects[NAMES_IN_COMMAND];
     for (size_t i = 0; i < names->n_items; i++) {
         subjects[i] = (struct problem_subject){ .topic = text_of(names->topics[i]) };
     }
     return names->n_items > 0 ? advice_for(advice, subjects, names->n_items, arena)
-                              : advice_text(ADVICE_ASK_WITH_RIGHTS);
+                              : advice_of(ADVICE_ASK_WITH_RIGHTS, arena);
 }

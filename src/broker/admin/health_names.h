@@ -26,7 +26,7 @@ void health_about_names(struct health_report *report, enum problem problem,
 const char *health_names_text(struct arena *arena, const struct health_names *names);
 
 /* Returns advice whose command names the topics, or asks for the right to know them. */
-struct text health_names_advice(struct arena *arena, const struct health_names *names,
-                                enum advice advice);
+struct remedy health_names_advice(struct arena *arena, const struct health_names *names,
+                                  enum advice advice);
 
 #endif

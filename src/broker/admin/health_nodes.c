@@ -17,24 +17,24 @@ void health_check_conflict(struct health_report *report)
     }
     if (conflict->claim == PEER_EMPTY) {
         health_about(report, PROBLEM_NODE_EMPTY)->node = conflict->node;
-        health_fault(report,
-                     arena_printf(report->arena,
-                                  "node %" PRId32 " runs at %s, but is empty, and lacks the secret "
-                                  "of this cluster",
-                                  conflict->node, conflict->address),
-                     health_advice(report));
+        health_warn(report, HEALTH_OTHER_CLUSTER,
+                    arena_printf(report->arena,
+                                 "node %" PRId32 " runs at %s, but is empty, and lacks the secret "
+                                 "of this cluster",
+                                 conflict->node, conflict->address),
+                    health_advice(report));
         return;
     }
     health_about(report, PROBLEM_TWO_CLUSTERS);
-    health_fault(report,
-                 arena_printf(report->arena,
-                              "there are two clusters: node %" PRId32
-                              " has met a node of another cluster at %s%s",
-                              broker->node_id, conflict->address,
-                              conflict->claim == PEER_ALONE
-                                  ? ", which has another secret and cannot be authenticated"
-                                  : ""),
-                 health_advice(report));
+    health_warn(report, HEALTH_OTHER_CLUSTER,
+                arena_printf(report->arena,
+                             "there are two clusters: node %" PRId32
+                             " has met a node of another cluster at %s%s",
+                             broker->node_id, conflict->address,
+                             conflict->claim == PEER_ALONE
+                                 ? ", which has another secret and cannot be authenticated"
+                                 : ""),
+                health_advice(report));
 }
 
 /* Returns the addresses of the first brokers, which are the same on every node. */
@@ -76,18 +76,19 @@ static struct text health_list_voters(const struct health_report *report)
     return list;
 }
 
-/* Returns the advice for a node whose settings name no other node; otherwise a null text. */
-static struct text health_advise_addresses(const struct health_report *report)
+/* Returns the advice for a node whose settings name no other node; otherwise no advice. */
+static struct remedy health_advise_addresses(const struct health_report *report)
 {
     const struct options *options = report->broker->options;
     if (!options->may_found || options->n_voters > 1) {
-        return TEXT_NULL;
+        return REMEDY_EMPTY;
     }
     if (options->n_voters == 0) {
         return ADVISE(ADVICE_NAME_MEMBERS, report->arena, .value = health_list_members(report));
     }
     struct text list = health_list_voters(report);
-    return list.data != NULL ? ADVISE(ADVICE_LIST_VOTERS, report->arena, .value = list) : list;
+    return list.data != NULL ? ADVISE(ADVICE_LIST_VOTERS, report->arena, .value = list)
+                             : REMEDY_EMPTY;
 }
 
 void health_check_rejoin(struct health_report *report)
@@ -97,17 +98,17 @@ void health_check_rejoin(struct health_report *report)
     if (image_broker_count(report->image) < 2 || site_is_copy(broker->membership.site)) {
         return;
     }
-    struct text advice = health_advise_addresses(report);
+    struct remedy advice = health_advise_addresses(report);
     struct text lack = text_of("its settings name no other node");
     if (secret != NULL) {
-        bool lacks_both = advice.len > 0;
+        bool lacks_both = advice.text.len > 0;
         lack = arena_printf(report->arena, "%s%sits secret is only in %s",
                             lacks_both ? lack.data : "", lacks_both ? ", and " : "", secret);
-        advice = arena_printf(report->arena, "%.*s%s%.*s", TEXT_ARG(advice), lacks_both ? "; " : "",
-                              TEXT_ARG(advice_text(ADVICE_KEEP_SECRET)));
+        advice =
+            remedy_join(advice, "; ", advice_of(ADVICE_KEEP_SECRET, report->arena), report->arena);
     }
-    if (advice.len > 0) {
-        health_note(report,
+    if (advice.text.len > 0) {
+        health_warn(report, HEALTH_CANNOT_REJOIN,
                     arena_printf(report->arena,
                                  "node %" PRId32 " could not rejoin with an empty disk: %s",
                                  broker->node_id, lack.data),
@@ -128,18 +129,18 @@ void health_check_impairments(struct health_report *report)
         if (health_impairment_of(b) != IMPAIRMENT_NONE) {
             enum impairment impairment = health_impairment_of(b);
             health_about(report, PROBLEM_NODE_IMPAIRED)->node = b->id;
-            health_fault(report,
-                         arena_printf(report->arena, "node %" PRId32 " is set aside, because %s",
-                                      b->id, impairment_cause(impairment)),
-                         impairment_advice(impairment, b->id, report->arena));
+            health_warn(report, HEALTH_SET_ASIDE,
+                        arena_printf(report->arena, "node %" PRId32 " is set aside, because %s",
+                                     b->id, impairment_cause(impairment)),
+                        impairment_advice(impairment, b->id, report->arena));
         } else if (meta_node_is_saturated(report->broker->meta, b->id)) {
             health_about(report, PROBLEM_NODE_IMPAIRED)->node = b->id;
-            health_fault(report,
-                         arena_printf(report->arena,
-                                      "node %" PRId32 " is slow and lacks the capacity for the "
-                                      "load, so it stays in the ISRs and holds producers back",
-                                      b->id),
-                         health_advice(report));
+            health_warn(report, HEALTH_SATURATED,
+                        arena_printf(report->arena,
+                                     "node %" PRId32 " is slow and lacks the capacity for the "
+                                     "load, so it stays in the ISRs and holds producers back",
+                                     b->id),
+                        health_advice(report));
         }
     }
 }
@@ -149,12 +150,12 @@ void health_check_catch_up(struct health_report *report)
     const struct catch_up *c = &report->broker->replicas.catch_up;
     if (c->is_falling_behind) {
         health_about(report, PROBLEM_FALLING_BEHIND);
-        health_fault(report,
-                     arena_printf(report->arena,
-                                  "node %" PRId32 " is falling further behind: it lacks %" PRIu64
-                                  " committed records",
-                                  report->broker->node_id, c->behind.lag),
-                     health_advice(report));
+        health_warn(report, HEALTH_FALLING_BEHIND,
+                    arena_printf(report->arena,
+                                 "node %" PRId32 " is falling further behind: it lacks %" PRIu64
+                                 " committed records",
+                                 report->broker->node_id, c->behind.lag),
+                    health_advice(report));
     }
 }
 

@@ -49,32 +49,32 @@ void health_check_damage(struct health_report *report)
     }
     if (d.replicated.n > 0) {
         health_about_names(report, PROBLEM_REPLICA_DAMAGED, &d.replicated, "");
-        struct text remedy = text_of(""); /* that of a partition without a leader applies */
+        struct remedy remedy = REMEDY_EMPTY; /* that of a partition without a leader applies */
         if (d.absent >= 0) {
             remedy = ADVISE(ADVICE_START_OTHER_COPY, arena, .node = d.absent);
         } else if (d.has_source) {
             remedy = health_advice(report);
         }
-        health_fault(report,
-                     arena_printf(arena, "the log of %s on node %" PRId32 " is damaged",
-                                  health_names_text(arena, &d.replicated), broker->node_id),
-                     remedy);
+        health_warn(report, HEALTH_LOG_DAMAGED,
+                    arena_printf(arena, "the log of %s on node %" PRId32 " is damaged",
+                                 health_names_text(arena, &d.replicated), broker->node_id),
+                    remedy);
     }
     if (d.only.n > 0) {
         health_about_names(report, PROBLEM_ONLY_COPY_DAMAGED, &d.only, "");
-        health_fault(report,
-                     arena_printf(arena, "the only copy of %s on node %" PRId32 " is damaged",
-                                  health_names_text(arena, &d.only), broker->node_id),
-                     health_remedy_with_space(report, health_advice(report)));
+        health_warn(report, HEALTH_LOG_DAMAGED,
+                    arena_printf(arena, "the only copy of %s on node %" PRId32 " is damaged",
+                                 health_names_text(arena, &d.only), broker->node_id),
+                    health_remedy_with_space(report, health_advice(report)));
     }
     if (d.suspect.n > 0) {
         health_about_names(report, PROBLEM_REPLICA_DAMAGED, &d.suspect, "");
-        health_fault(report,
-                     arena_printf(arena,
-                                  "the log of %s on node %" PRId32
-                                  " was damaged before the node's start",
-                                  health_names_text(arena, &d.suspect), broker->node_id),
-                     health_advice(report));
+        health_warn(report, HEALTH_LOG_DAMAGED,
+                    arena_printf(arena,
+                                 "the log of %s on node %" PRId32
+                                 " was damaged before the node's start",
+                                 health_names_text(arena, &d.suspect), broker->node_id),
+                    health_advice(report));
     }
     health_pass(report, text_of("none was found"));
 }
@@ -105,30 +105,30 @@ void health_check_leaders(struct health_report *report)
     const struct fencing_reason *fenced = fencing_reason(broker);
     if (fenced != NULL) {
         health_about(report, PROBLEM_NODE_FENCED);
-        health_fault(report,
-                     arena_printf(arena, "node %" PRId32 " refuses writes, because it is %s",
-                                  broker->node_id, fenced->text),
-                     problem_advice_for(fenced->remedy, broker->node_id, arena));
+        health_warn(report, HEALTH_NOT_LEADING,
+                    arena_printf(arena, "node %" PRId32 " refuses writes, because it is %s",
+                                 broker->node_id, fenced->text),
+                    problem_advice_for(fenced->remedy, broker->node_id, arena));
     }
     int32_t peer = broker->peers != NULL ? peers_find_one_way(broker->peers) : -1;
     if (peer >= 0) {
         health_about(report, PROBLEM_NODE_UNREACHABLE)->node = peer;
-        health_fault(report,
-                     arena_printf(arena,
-                                  "node %" PRId32 " cannot connect to node %" PRId32
-                                  ", although the other direction works",
-                                  broker->node_id, peer),
-                     health_advice(report));
+        health_warn(report, HEALTH_NOT_LEADING,
+                    arena_printf(arena,
+                                 "node %" PRId32 " cannot connect to node %" PRId32
+                                 ", although the other direction works",
+                                 broker->node_id, peer),
+                    health_advice(report));
     }
     if (broker->replicas.n_leaders != image_leader_count(report->image, broker->node_id)) {
         replicas_each(&broker->replicas, health_find_idle_leader, &l);
     }
     if (l.idle.n > 0) {
         health_about_names(report, PROBLEM_PARTITION_STALLED, &l.idle, "");
-        health_fault(report,
-                     arena_printf(arena, "node %" PRId32 " does not serve %s, which it leads",
-                                  broker->node_id, health_names_text(arena, &l.idle)),
-                     health_advice(report));
+        health_warn(report, HEALTH_NOT_LEADING,
+                    arena_printf(arena, "node %" PRId32 " does not serve %s, which it leads",
+                                 broker->node_id, health_names_text(arena, &l.idle)),
+                    health_advice(report));
     }
     health_pass(report, text_of("all serve their partitions"));
 }
@@ -151,10 +151,10 @@ void health_check_coordinators(struct health_report *report)
     }
     if (stalled.n > 0) {
         health_about_names(report, PROBLEM_PARTITION_STALLED, &stalled, "");
-        health_fault(report,
-                     arena_printf(arena, "node %" PRId32 " has not loaded %s: its clients wait",
-                                  broker->node_id, health_names_text(arena, &stalled)),
-                     is_damage ? text_of("") : health_advice(report));
+        health_warn(report, HEALTH_COORDINATOR_STALLED,
+                    arena_printf(arena, "node %" PRId32 " has not loaded %s: its clients wait",
+                                 broker->node_id, health_names_text(arena, &stalled)),
+                    is_damage ? REMEDY_EMPTY : health_advice(report));
     }
     health_pass(report, text_of("all are loaded"));
 }
@@ -192,7 +192,7 @@ void health_check_throttles(struct health_report *report)
     }
     if (topics.n > 0) {
         health_about_names(report, PROBLEM_THROTTLE_FORGOTTEN, &topics, "");
-        health_note(report,
+        health_warn(report, HEALTH_THROTTLE_FORGOTTEN,
                     arena_printf(report->arena,
                                  "a replication throttle is set on %s without a reassignment: "
                                  "restarted nodes may catch up slowly",
@@ -221,8 +221,8 @@ static int32_t health_active_nodes(const struct image *image)
 }
 
 /* With fewer than `wanted` replicas, the stop of any one of them would stop writes. */
-static struct text health_add_replicas(struct health_report *report,
-                                       const struct health_names *topics, int32_t wanted)
+static struct remedy health_add_replicas(struct health_report *report,
+                                         const struct health_names *topics, int32_t wanted)
 {
     struct arena *arena = report->arena;
     if (wanted > health_active_nodes(report->image)) {
@@ -253,11 +253,11 @@ static void health_find_single_copies(struct health_report *report, bool interna
     struct text message = arena_printf(
         report->arena, "%zu %s%s no second replica: %s", topics.n, internal ? "internal " : "",
         topics.n == 1 ? "topic has" : "topics have", health_names_text(report->arena, &topics));
-    struct text remedy = health_add_replicas(report, &topics, (int32_t)wanted);
+    struct remedy remedy = health_add_replicas(report, &topics, (int32_t)wanted);
     if (internal && wanted <= health_active_nodes(report->image)) {
-        health_fault(report, message, remedy);
+        health_warn(report, HEALTH_SINGLE_INTERNAL_REPLICA, message, remedy);
     } else {
-        health_note(report, message, remedy);
+        health_warn(report, HEALTH_SINGLE_REPLICA, message, remedy);
     }
 }
 
@@ -290,8 +290,8 @@ void health_check_spare_replicas(struct health_report *report)
         health_names_add(report, &topics, topic->name, -1);
     }
     if (topics.n > 0) {
-        health_note(
-            report,
+        health_warn(
+            report, HEALTH_NO_SPARE_REPLICA,
             arena_printf(
                 report->arena,
                 "writes to %s stop with any one replica, as min.insync.replicas is %" PRId32,

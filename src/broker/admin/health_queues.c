@@ -16,8 +16,9 @@ static bool queues_check_topic(struct health_report *report, const char *name,
     enum advice advice = ADVICE_CHANGE_QUEUE;
     const char *fault = NULL;
     if (topic_name_fault(text_of(name)) != NULL) {
-        health_note(report, text_of("a group's dead-letter queue has an invalid name"),
-                    advice_text(advice));
+        health_warn(report, HEALTH_QUEUE_UNUSABLE,
+                    text_of("a group's dead-letter queue has an invalid name"),
+                    advice_of(advice, report->arena));
         return true;
     }
     if (queue == NULL &&
@@ -43,8 +44,8 @@ static bool queues_check_topic(struct health_report *report, const char *name,
     if (fault == NULL || !health_may_name(report, name)) {
         return false;
     }
-    health_note(
-        report,
+    health_warn(
+        report, HEALTH_QUEUE_UNUSABLE,
         arena_printf(arena, "the dead-letter queue %s %s: dead letters are dropped", name, fault),
         ADVISE(advice, arena, .topic = text_of(name)));
     return true;

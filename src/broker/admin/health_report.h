@@ -1,8 +1,8 @@
 /* What a health check uses to add its findings to the report of this node.
  *
- * A check is a function in any file of src/broker, with its declaration below and a row in
- * HEALTH_CHECKS (health.c). It runs on the loop while the node serves, for every DescribeHealth and
- * every scrape of the metrics, so it reads only memory.
+ * A check is a function in any file of src/broker, with its declaration below, a row in
+ * HEALTH_CHECKS (health.c), and its conditions in base/health_checks.def. It runs on the loop while
+ * the node serves, for every DescribeHealth and every scrape, so it reads only memory.
  *
  * A message names the node where that matters. A remedy comes from the table (base/problem.h): that
  * of a problem is health_advice(), and any other is an entry of advice.def. A remedy is empty if
@@ -11,6 +11,7 @@
 #define CHRONIK_SRC_BROKER_ADMIN_HEALTH_REPORT_H
 
 #include <chronik/base/arena.h>
+#include <chronik/base/health_checks.h>
 #include <chronik/base/problem.h>
 #include <chronik/broker/broker.h>
 #include <chronik/wire/api.h>
@@ -36,13 +37,11 @@ struct describe_health_response_fact *health_about(struct health_report *report,
                                                    enum problem problem);
 
 /* Returns the advice of the table of problems for the facts of the next note or fault. */
-struct text health_advice(const struct health_report *report);
+struct remedy health_advice(const struct health_report *report);
 
-/* Something that does no harm yet. The cluster stays "Healthy". */
-void health_note(struct health_report *report, struct text message, struct text remedy);
-
-/* Something that ends "Healthy", and makes `chronikctl status` fail. */
-void health_fault(struct health_report *report, struct text message, struct text remedy);
+/* Reports a condition of the running check, as a note or a fault according to the table. */
+void health_warn(struct health_report *report, enum health_condition condition, struct text message,
+                 struct remedy remedy);
 
 /* What the check's row says if no node has a note or a fault; at most once per check. Without it, a
  * check that finds nothing has no row. */
@@ -63,7 +62,7 @@ void health_release_probes(struct health *health);
 void health_check_disk_writes(struct health_report *report);
 
 /* Returns a remedy that needs disk space; on a full disk it first asks for that. */
-struct text health_remedy_with_space(const struct health_report *report, struct text remedy);
+struct remedy health_remedy_with_space(const struct health_report *report, struct remedy remedy);
 
 /* Call every second of a start: it goes on without further disks that hang, and names others. */
 void health_watch_start(struct broker *broker);

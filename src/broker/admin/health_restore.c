@@ -16,10 +16,10 @@ void defaults_check_health(struct health_report *report)
         const char *name = defaults[i].def->name, *value = defaults[i].value;
         struct text setting = arena_printf(report->arena, "%s=%s", name, value);
         health_about(report, PROBLEM_SETTING_MISSING)->value = setting;
-        struct text remedy = defaults[i].def->update == CONFIG_STATIC
-                                 ? health_advice(report)
-                                 : ADVISE(ADVICE_KEEP_SETTING, report->arena, .value = setting);
-        health_note(report,
+        struct remedy remedy = defaults[i].def->update == CONFIG_STATIC
+                                   ? health_advice(report)
+                                   : ADVISE(ADVICE_KEEP_SETTING, report->arena, .value = setting);
+        health_warn(report, HEALTH_SETTING_LOST,
                     arena_printf(report->arena,
                                  "the settings of node %" PRId32 " lack %s; %s stays in effect in "
                                  "place of the default, %s",
@@ -69,7 +69,8 @@ void restorable_check_health(struct health_report *report)
         message = arena_printf(report->arena, "%s: %s", message.data,
                                health_names_text(report->arena, &topics));
     }
-    health_note(report, message, health_names_advice(report->arena, &topics, ADVICE_COPY_TOPICS));
+    health_warn(report, HEALTH_NOT_RESTORABLE, message,
+                health_names_advice(report->arena, &topics, ADVICE_COPY_TOPICS));
 }
 
 void mounts_check_health(struct health_report *report)
@@ -86,18 +87,19 @@ void mounts_check_health(struct health_report *report)
         }
         struct describe_health_response_fact *fact = health_about(report, PROBLEM_MOUNT_TAKEN);
         if (!health_may_name(report, topic->name)) {
-            health_fault(report, text_of("the source of a mounted topic was taken over"),
-                         advice_text(ADVICE_ASK_WITH_RIGHTS));
+            health_warn(report, HEALTH_MOUNT_TAKEN,
+                        text_of("the source of a mounted topic was taken over"),
+                        advice_of(ADVICE_ASK_WITH_RIGHTS, report->arena));
             continue;
         }
         fact->topic = arena_text(report->arena, text_of(topic->name));
         fact->path = arena_text(report->arena, broker_bucket_url(broker));
         fact->value =
             arena_printf(report->arena, "id:%s %s", uuid_format(image_remote_id(topic), id), owner);
-        health_fault(report,
-                     arena_printf(report->arena,
-                                  "cluster %s has taken over the source of the mounted topic %s",
-                                  owner, topic->name),
-                     health_advice(report));
+        health_warn(report, HEALTH_MOUNT_TAKEN,
+                    arena_printf(report->arena,
+                                 "cluster %s has taken over the source of the mounted topic %s",
+                                 owner, topic->name),
+                    health_advice(report));
     }
 }

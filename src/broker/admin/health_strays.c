@@ -96,7 +96,7 @@ static void health_check_unfinished_restores(struct health_report *report)
                 health_about(report, PROBLEM_RESTORE_UNFINISHED);
             fact->node = -1;
             fact->value = arena_text(report->arena, text_of(uuid_format(&deleted->id, id)));
-            health_note(report,
+            health_warn(report, HEALTH_STRAYS_KEPT,
                         arena_printf(report->arena,
                                      "%s is being restored, and serves no client yet",
                                      target->name),
@@ -116,12 +116,12 @@ void health_check_restores(struct health_report *report)
         }
     }
     for (size_t i = 0; i < names.n; i++) {
-        health_note(
-            report,
+        health_warn(
+            report, HEALTH_RESTORE_UNFINISHED,
             arena_printf(report->arena,
                          "%s is being restored, takes no writes yet, and may hold kept data",
                          names.items[i]),
-            advice_text(ADVICE_REPEAT_RESTORE));
+            advice_of(ADVICE_REPEAT_RESTORE, report->arena));
     }
 }
 
@@ -155,12 +155,12 @@ void health_check_strays(struct health_report *report)
     if (names.n == 0 && n_committed > 0) {
         health_about(report, PROBLEM_RECORDS_KEPT);
     }
-    struct text remedy;
+    struct remedy remedy;
     if (names.n == 0) {
-        remedy = advice_text(ADVICE_ASK_WITH_RIGHTS);
+        remedy = advice_of(ADVICE_ASK_WITH_RIGHTS, report->arena);
     } else if (report->has_full_disk || strays_may_be_unseen(report->image) ||
                stray_names_are_ambiguous(&names, report)) {
-        remedy = advice_text(ADVICE_CHOOSE_STRAYS);
+        remedy = advice_of(ADVICE_CHOOSE_STRAYS, report->arena);
     } else {
         remedy = health_advice(report);
     }
@@ -168,5 +168,6 @@ void health_check_strays(struct health_report *report)
         arena, "node %" PRId32 " keeps %zu stray log%s%s%s%s", report->broker->node_id, n_strays,
         n_strays > 1 ? "s" : "", list, names.n > 0 && names.has_more ? " and other topics" : "",
         n_committed > 0 ? ", with records that may have been committed" : "");
-    (n_committed > 0 ? health_fault : health_note)(report, message, remedy);
+    health_warn(report, n_committed > 0 ? HEALTH_STRAYS_COMMITTED : HEALTH_STRAYS_KEPT, message,
+                remedy);
 }

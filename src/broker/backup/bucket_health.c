@@ -24,7 +24,7 @@ static void bucket_note_adopted(struct health_report *report)
         return;
     }
     health_about_names(report, PROBLEM_TIERING_LOST, &topics, "");
-    health_note(report,
+    health_warn(report, HEALTH_BUCKET_UNSERVED,
                 arena_printf(report->arena,
                              "the bucket may have older records of topics that have lost their "
                              "settings: %s",
@@ -54,8 +54,8 @@ static void bucket_note_untiered(struct health_report *report)
         return;
     }
     health_about_names(report, PROBLEM_TIERING_LOST, &topics, "");
-    health_note(
-        report,
+    health_warn(
+        report, HEALTH_BUCKET_UNSERVED,
         arena_printf(
             report->arena,
             "records in the bucket are not served, since their topics have lost their tiering: %s",
@@ -93,12 +93,13 @@ void bucket_check_health(struct health_report *report)
         struct remote_finding f = findings->items[i];
         if (f.topic != NULL && !health_may_name(report, f.topic)) {
             f.message = text_of("the bucket does not match a topic that you may not describe");
-            f.remedy = advice_text(ADVICE_ASK_WITH_RIGHTS);
+            f.remedy = advice_of(ADVICE_ASK_WITH_RIGHTS, report->arena);
         } else { /* metadata on a full disk also lags, so that the bucket seems newer */
             f.remedy = health_remedy_with_space(report, f.remedy);
             bucket_add_fact(report, &f);
         }
-        (f.is_fault ? health_fault : health_note)(report, f.message, f.remedy);
+        health_warn(report, f.is_fault ? HEALTH_BUCKET_UNUSABLE : HEALTH_BUCKET_UNSERVED, f.message,
+                    f.remedy);
     }
     if (meta_is_controller(report->broker->meta) &&
         remote_storage_may_write(&report->broker->replicas)) {
@@ -143,7 +144,7 @@ static void backup_note_stray(struct health_report *report, const struct stored_
         message = arena_printf(arena, "%s, and describes topics that this cluster lacks: %s",
                                message.data, health_names_text(arena, &lost));
     }
-    health_note(report, message,
+    health_warn(report, HEALTH_BACKUP_INCOMPLETE, message,
                 problem_advice(PROBLEM_STRAY_BACKUP, &PROBLEM_SUBJECT(fact), 1, may_drop, arena));
 }
 
@@ -173,17 +174,18 @@ static void backup_check_nodes(struct health_report *report, bool is_enabled)
             report->arena, "node %d has no bucket%s, and copies nothing", (int)node->id,
             is_forgotten ? " (the lost metadata had one, which may have older records)" : "");
         health_about(report, PROBLEM_BUCKET_UNSET)->node = node->id;
-        struct text remedy = health_advice(report);
+        struct remedy remedy = health_advice(report);
         if (is_tiered) {
-            health_fault(report, message, remedy);
+            health_warn(report, HEALTH_BACKUP_FAILING, message, remedy);
         } else if (!wants_backup || (is_forgotten && uncopied != NULL)) {
-            health_note(
-                report,
+            health_warn(
+                report, HEALTH_BACKUP_INCOMPLETE,
                 arena_printf(report->arena, "%s, although %s is tiered", message.data, uncopied),
                 remedy);
         } else {
-            health_note(report, message,
-                        ADVISE(ADVICE_DISABLE_BACKUP, report->arena, .value = remedy));
+            health_warn(report, HEALTH_BACKUP_INCOMPLETE, message,
+                        remedy_join(remedy, ". ", advice_of(ADVICE_DISABLE_BACKUP, report->arena),
+                                    report->arena));
         }
     }
 }
@@ -198,25 +200,26 @@ void backup_check_health(struct health_report *report)
     double lag_s = backup_writer_lag_s(broker);
     if (lag_s > BACKUP_LATE_S && lag_s > BACKUP_LATE_INTERVALS * interval_s) {
         health_about(report, PROBLEM_BUCKET_UNUSABLE);
-        health_fault(report,
-                     arena_printf(report->arena, "the backup of the metadata is %s behind: %s",
-                                  health_duration(report->arena, lag_s),
-                                  w->failure != NULL ? w->failure : "it waits for the bucket"),
-                     health_advice(report));
+        health_warn(report, HEALTH_BACKUP_FAILING,
+                    arena_printf(report->arena, "the backup of the metadata is %s behind: %s",
+                                 health_duration(report->arena, lag_s),
+                                 w->failure != NULL ? w->failure : "it waits for the bucket"),
+                    health_advice(report));
     } else if (w->stored_ns != 0) {
         health_pass(report, text_of("the bucket has a recent backup of the metadata"));
     }
     backup_check_nodes(report, config_bool(&config, SETTING_CHRONIK_REMOTE_BACKUP_ENABLE));
     if (w->omits_secrets) {
-        health_note(report,
+        health_warn(report, HEALTH_BACKUP_INCOMPLETE,
                     text_of("the backup has no users and passwords: there is no secret to seal "
                             "them with"),
-                    advice_text(ADVICE_SET_SECRET));
+                    advice_of(ADVICE_SET_SECRET, report->arena));
     }
     if (bucket_record_of(report->image).awaits_topics && (w->stored_ns != 0 || w->due_ns != 0)) {
         health_about(report, PROBLEM_BUCKET_SETTLING);
-        health_fault(report, text_of("the bucket is being searched for newer topics"),
-                     health_advice(report));
+        health_warn(report, HEALTH_BACKUP_FAILING,
+                    text_of("the bucket is being searched for newer topics"),
+                    health_advice(report));
     }
     for (size_t i = w->prune.n_backups; i-- > 0;) {
         if (stored_backup_is_stray(&w->prune.backups[i])) {

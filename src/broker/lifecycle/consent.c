@@ -12,7 +12,7 @@
 
 enum { PLAN_BYTES_MAX = 256 << 20, REOPEN_S = 30 };
 
-static const struct node_plan *consent_plan(const struct broker *broker)
+const struct node_plan *consent_plan(const struct broker *broker)
 {
     return broker->consent.diagnosed != NULL ? broker->consent.diagnosed : broker->consent.judged;
 }
@@ -38,6 +38,13 @@ bool consent_covers(const struct broker *broker, const struct node_plan *plan)
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 
+void consent_put_command(const struct broker *broker, struct buf *to)
+{
+    const char *dir = broker->options->data_dir;
+    buf_printf(to, PROBLEM_PLAN_COMMAND " %s", dir[0] == '-' ? "./" : "");
+    text_put_shell(text_of(dir), to);
+}
+
 void consent_describe(const struct broker *broker, struct buf *to)
 {
     const struct node_plan *plan = consent_plan(broker);
@@ -59,12 +66,12 @@ void consent_describe(const struct broker *broker, struct buf *to)
         }
     }
     if (node_plan_has(plan, PROBLEM_VOTERS_LOST)) { /* every network partition causes this plan */
-        buf_printf(to, "To see the plan: chronikctl recover ");
-        text_put_shell(text_of(broker->options->data_dir), to);
+        buf_printf(to, "To see the plan: ");
+        consent_put_command(broker, to);
         buf_put_u8(to, '\n');
     } else if (node_plan_takes_consent(plan)) {
-        buf_printf(to, "To consent (omit --apply to see the whole plan): chronikctl recover ");
-        text_put_shell(text_of(broker->options->data_dir), to);
+        buf_printf(to, "To consent (omit --apply to see the whole plan): ");
+        consent_put_command(broker, to);
         buf_printf(to, " --apply %s\n", broker->consent.shown_id);
     }
 }

@@ -433,7 +433,7 @@ void startup_explain(const struct broker *broker, struct buf *to)
                        "#all-copies-of-the-metadata");
     }
     if (broker->consent.shown_id[0] != '\0') {
-        buf_printf(to, "; see: chronikctl recover ");
-        text_put_shell(text_of(broker->options->data_dir), to);
+        buf_printf(to, "; see: ");
+        consent_put_command(broker, to);
     }
 }

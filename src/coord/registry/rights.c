@@ -37,10 +37,24 @@ bool rest_require_right(struct rest *rest, struct text subject, enum acl_operati
 {
     struct registry_access access = rest_access(rest, subject, operation);
     access.logs_denial = true;
-    return rest_permits(rest, &access) ||
-           rest_fail(rest, REST_FORBIDDEN, "User %.*s is denied operation %s on %s %.*s",
-                     TEXT_ARG(access.user), acl_operation_word(operation),
-                     acl_type_word(access.type), TEXT_ARG(access.name));
+    if (rest_permits(rest, &access)) {
+        return true;
+    }
+    rest_fail(rest, REST_FORBIDDEN, "User %.*s is denied operation %s on %s %.*s",
+              TEXT_ARG(access.user), acl_operation_word(operation), acl_type_word(access.type),
+              TEXT_ARG(access.name));
+    if (!rest_flag(rest, "explainDenial")) {
+        return false; /* older Java clients cannot parse an error with further members */
+    }
+    rest->body.len--; /* reopens the error's object */
+    json_begin_object(&rest->out, "denied");
+    json_put_text(&rest->out, "user", access.user);
+    json_put_string(&rest->out, "operation", acl_operation_word(operation));
+    json_put_string(&rest->out, "type", acl_type_word(access.type));
+    json_put_text(&rest->out, "name", access.name);
+    json_end_object(&rest->out);
+    json_end_object(&rest->out);
+    return false;
 }
 
 /* Searches breadth first. A version may be queued twice, which the limit bounds. */

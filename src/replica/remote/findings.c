@@ -20,8 +20,8 @@ static void findings_add(struct remote_findings *to, struct remote_finding findi
 }
 
 /* Returns the advice of the table of problems. */
-static struct text findings_advise(const struct replicas *r, const struct remote_finding *f,
-                                   bool with_last_resort, struct arena *arena)
+static struct remedy findings_advise(const struct replicas *r, const struct remote_finding *f,
+                                     bool with_last_resort, struct arena *arena)
 {
     const struct problem_subject subject = { r->node_id, text_of(f->topic), f->key, f->target,
                                              f->loss.end };
@@ -29,18 +29,15 @@ static struct text findings_advise(const struct replicas *r, const struct remote
 }
 
 /* A bucket with another history cannot be accepted below its format level. */
-static const char *findings_level_clause(const struct remote_storage *storage)
+static struct remedy findings_take_in(const struct remote_storage *storage,
+                                      const struct remote_finding *f, struct arena *arena)
 {
-    return image_level(meta_image(storage->replicas->meta)) < LEVEL_OF_HISTORY
-               ? ", after chronikctl upgrade --yes"
-               : "";
-}
-
-static struct text findings_take_in(const struct remote_storage *storage,
-                                    const struct remote_finding *f, struct arena *arena)
-{
-    return arena_printf(arena, "%s%s", findings_advise(storage->replicas, f, true, arena).data,
-                        findings_level_clause(storage));
+    struct remedy advice = findings_advise(storage->replicas, f, true, arena);
+    if (image_level(meta_image(storage->replicas->meta)) >= LEVEL_OF_HISTORY) {
+        return advice;
+    }
+    return remedy_join(advice, ", ", REMEDY("after `chronikctl upgrade --yes`", arena, .node = -1),
+                       arena);
 }
 
 /* ---- the store --------------------------------------------------------------------------------*/
@@ -124,7 +121,7 @@ void findings_log_relation(const struct remote_storage *storage)
     struct arena arena = { 0 };
     if (findings_blame_bucket(storage)) {
         struct remote_finding f = findings_of_relation(storage, &arena);
-        diag_error(diag, DIAG_REPLICA, "%.*s; %.*s", TEXT_ARG(f.message), TEXT_ARG(f.remedy));
+        diag_error(diag, DIAG_REPLICA, "%.*s; %.*s", TEXT_ARG(f.message), TEXT_ARG(f.remedy.text));
     } else if (!stamp_holds_bucket(storage)) {
         diag_info(diag, DIAG_REPLICA, "the bucket matches the metadata again");
     }
@@ -203,7 +200,7 @@ static void findings_add_emptied(struct remote_findings *to, const struct remote
                                         "an empty bucket was accepted: the former bucket may have "
                                         "the records of %s-%" PRId32 " before offset %" PRId64,
                                         p->topic->name, p->index, log_start_offset(p->log)),
-                .remedy = advice_text(ADVICE_READ_FORMER_BUCKET),
+                .remedy = advice_of(ADVICE_READ_FORMER_BUCKET, arena),
             };
             findings_add(to, f);
         }
@@ -263,7 +260,7 @@ static void findings_add_lost(struct remote_findings *to, const struct remote_pa
                      f.topic, p->index);
     if (name->is_manifest && rp->current.error == -ENOTSUP) {
         f.message = arena_printf(arena, "a newer version has written the manifest %s", key);
-        f.remedy = advice_text(ADVICE_UPGRADE);
+        f.remedy = advice_of(ADVICE_UPGRADE, arena);
     } else if (base < end) {
         f.message = arena_printf(arena, "%s: offsets %" PRId64 " to %" PRId64 " cannot be read",
                                  f.message.data, base, end - 1);

@@ -17,6 +17,7 @@ chronik_layer(admin
     names.c
     nodes.c
     offsets.c
+    older_nodes.c
     policies.c
     polling.c
     rights.c

@@ -104,6 +104,15 @@ void admin_release(struct admin *admin)
     loop_free(admin->loop);
     arena_release(&admin->responses);
     arena_release(&admin->arena);
+    buf_release(&admin->offered);
+}
+
+struct text admin_offer(struct admin *admin, struct remedy remedy)
+{
+    if (remedy.commands.len > 0 && !admin->is_quiet) {
+        buf_printf(&admin->offered, "%.*s\n", TEXT_ARG(remedy.commands));
+    }
+    return remedy.text;
 }
 
 struct admin_alarm {

@@ -8,6 +8,7 @@
 #ifndef CHRONIK_TOOLS_ADMIN_ADMIN_H
 #define CHRONIK_TOOLS_ADMIN_ADMIN_H
 
+#include <chronik/base/remedy.h>
 #include <chronik/client/client.h>
 #include <chronik/wire/api.h>
 #include <chronik/wire/error.h>
@@ -39,6 +40,7 @@ struct admin {
     struct text user;          /* of a login with a password; otherwise null */
     const struct client_call *access; /* see admin_access(); NULL: not asked since admin_reset() */
     uint64_t n_errors;                /* reported so far */
+    struct buf offered;               /* the lines of admin_offer() */
     void (*on_error)(void *owner, const struct admin_error *error);
     void *owner;
 };
@@ -46,6 +48,9 @@ struct admin {
 void admin_init(struct admin *admin, void (*on_error)(void *owner, const struct admin_error *error),
                 void *owner);
 void admin_release(struct admin *admin);
+
+/* Returns the remedy's text for a message, and keeps its commands for the owner. */
+struct text admin_offer(struct admin *admin, struct remedy remedy);
 
 /* Creates the loop, unless it exists. */
 void admin_make_loop(struct admin *admin);

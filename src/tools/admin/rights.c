@@ -167,7 +167,8 @@ bool rights_require(struct admin *admin, struct rights *rights, const struct wir
     struct text remedy = text_of("");
     for (const struct right *right = rights->items; n-- > 0; right++) {
         if (right->state == RIGHT_MISSING) {
-            struct text own = right_remedy(&admin->arena, admin_user(admin), right);
+            struct text own =
+                admin_offer(admin, right_remedy(&admin->arena, admin_user(admin), right));
             remedy = arena_printf(&admin->arena, "%.*s%s%.*s", TEXT_ARG(remedy),
                                   remedy.len > 0 ? "\n" : "", TEXT_ARG(own));
         }
@@ -189,9 +190,10 @@ bool rights_require(struct admin *admin, struct rights *rights, const struct wir
 /* Appends the arguments of `chronikctl acl`, quoted for a shell. */
 static void right_put_rule(const struct acl_rule *rule, struct buf *out)
 {
+    bool looks_like_flag = text_starts_with(rule->name, "-");
     text_put_shell(rule->principal, out);
     buf_printf(out, " %s %s", acl_operation_word(rule->operation), acl_type_word(rule->type));
-    if (rule->type != ACL_CLUSTER) {
+    if (rule->type != ACL_CLUSTER && !looks_like_flag) {
         buf_put_u8(out, ' ');
         text_put_shell(rule->name, out);
     }
@@ -202,6 +204,13 @@ static void right_put_rule(const struct acl_rule *rule, struct buf *out)
         buf_printf(out, " --host ");
         text_put_shell(rule->host, out);
     }
+    if (rule->permission == ACL_DENY) {
+        buf_printf(out, " --permission deny");
+    }
+    if (looks_like_flag) {
+        buf_printf(out, " -- ");
+        text_put_shell(rule->name, out);
+    }
 }
 
 struct text admin_user(struct admin *admin)
@@ -210,7 +219,7 @@ struct text admin_user(struct admin *admin)
     return access != NULL ? access->user : admin->user;
 }
 
-struct text right_remedy(struct arena *arena, struct text user, const struct right *right)
+struct remedy right_remedy(struct arena *arena, struct text user, const struct right *right)
 {
     const struct acl_rule wanted = {
         .type = (int8_t)right->type,
@@ -227,16 +236,16 @@ struct text right_remedy(struct arena *arena, struct text user, const struct rig
     if (right->type != ACL_CLUSTER) {
         buf_printf(&line, " %.*s", TEXT_ARG(right->name));
     }
-    if (right->denial != NULL) {
-        buf_printf(&line,
-                   ", which an ACL denies. An administrator can run: chronikctl acl delete ");
-        right_put_rule(&ACL_RULE_OF(right->denial), &line);
-        buf_printf(&line, " --permission deny");
-    } else {
-        buf_printf(&line, ". An administrator can run: chronikctl acl allow ");
-        right_put_rule(&wanted, &line);
+    bool is_denied = right->denial != NULL;
+    buf_printf(&line, "%s. An administrator can run: ", is_denied ? ", which an ACL denies" : "");
+    size_t at = line.len;
+    buf_printf(&line, "chronikctl acl %s ", is_denied ? "delete" : "allow");
+    right_put_rule(is_denied ? &ACL_RULE_OF(right->denial) : &wanted, &line);
+    struct remedy remedy = { .text = arena_text(arena, text_part((char *)line.data, line.len)) };
+    /* In an ACL, the name "*" would stand for all users or all resources. */
+    if (is_denied || (user.len > 0 && !text_is(user, "*") && !text_is(right->name, "*"))) {
+        remedy.commands = text_part(remedy.text.data + at, line.len - at);
     }
-    struct text remedy = arena_text(arena, text_part((char *)line.data, line.len));
     buf_release(&line);
     return remedy;
 }

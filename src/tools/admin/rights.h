@@ -66,6 +66,6 @@ bool admin_is_confined(struct admin *admin, enum acl_operation operation);
 struct text admin_user(struct admin *admin);
 
 /* Returns sentences that name a right which the user lacks, and the command that grants it. */
-struct text right_remedy(struct arena *arena, struct text user, const struct right *right);
+struct remedy right_remedy(struct arena *arena, struct text user, const struct right *right);
 
 #endif

@@ -8,6 +8,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include <chronik/base/json.h>
+
 enum {
     TIMEOUT_MS = 10000,
     CTL_WATCH_MS = 2000,
@@ -20,6 +22,21 @@ static void ctl_put_refusal(struct shell *shell, const char *what, struct text n
                             const char *error, struct text why)
 {
     output_failure(&container_of(shell, struct ctl, shell)->output, what, name, error, why);
+}
+
+/* A further object would break scripts that read the rows, also from merged streams. */
+static void ctl_print_offered(struct ctl *ctl)
+{
+    const struct buf *offered = &ctl->admin.offered;
+    struct buf line = { 0 };
+    struct json_writer w = { .out = &line };
+    if (offered->len == 0 || !ctl->output.json) {
+        return;
+    }
+    buf_printf(&line, "commands: ");
+    remedy_put_commands(&w, NULL, text_part((char *)offered->data, offered->len));
+    ctl_note(ctl, "%.*s", (int)line.len, (char *)line.data);
+    buf_release(&line);
 }
 
 bool ctl_is_confirmed(const struct ctl *ctl)
@@ -260,6 +277,7 @@ static void ctl_dispatch(struct ctl *ctl, size_t argc, char *const *argv)
         help_put(&ctl->args, ctl->shell.platform->width, &ctl->shell.out);
     } else {
         ctl_run_command(ctl);
+        ctl_print_offered(ctl);
     }
     ctl_flush(ctl);
     buf_release(&why);

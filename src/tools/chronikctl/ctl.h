@@ -29,6 +29,11 @@ struct ctl {
 #define ctl_refused(ctl, ...)   shell_refused(&(ctl)->shell, __VA_ARGS__)
 #define ctl_items(ctl, n, type) admin_items(&(ctl)->admin, n, type)
 
+/* Expands a pattern like REMEDY(), and returns it as a string for a message. With --json, standard
+ * error then ends with a line that lists the commands. */
+#define ctl_offer(ctl, pattern, ...)                                                               \
+    (admin_offer(&(ctl)->admin, REMEDY(pattern, &(ctl)->admin.arena, __VA_ARGS__)).data)
+
 /* Runs a command line without the program's name; returns the exit code. */
 int ctl_run(const struct platform *platform, const struct front_ends *front_ends, size_t argc,
             char *const *argv);

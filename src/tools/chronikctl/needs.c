@@ -141,8 +141,9 @@ static bool needs_name_missing(struct ctl *ctl, struct rights *rights, enum acl_
         const struct right *right = &rights->items[i];
         if (right->state == RIGHT_MISSING ||
             (right->state == RIGHT_UNKNOWN && right->type == refused)) {
-            ctl_note(ctl, "%.*s",
-                     TEXT_ARG(right_remedy(&ctl->admin.arena, admin_user(&ctl->admin), right)));
+            struct text remedy = admin_offer(
+                &ctl->admin, right_remedy(&ctl->admin.arena, admin_user(&ctl->admin), right));
+            ctl_note(ctl, "%.*s", TEXT_ARG(remedy));
             n++;
         }
     }

@@ -83,6 +83,9 @@ void session_answer(struct session *session, struct bytes query, struct buf *ret
     json_put_int(&w, "code", shell->code);
     json_put_bool(&w, "reads_only", shell->admin->is_read_only);
     json_put_text(&w, "said", text_trim(said));
+    if (shell->is_unsupported) {
+        json_put_bool(&w, "unsupported", true);
+    }
     json_end_object(&w);
     json_end_line(&w);
     *ret_answer = shell->out;

@@ -76,6 +76,7 @@ void query_clients(struct shell *shell, size_t n_words, char *const *words)
         }
     }
     if (n_answers == 0 && error != KAFKA_NONE) {
+        shell->is_unsupported = error == KAFKA_INVALID_REQUEST;
         shell_fail(
             shell, error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ? CTL_DENIED : CTL_FAILED, "%s",
             error == KAFKA_INVALID_REQUEST ? "these brokers do not show the metrics of clients"

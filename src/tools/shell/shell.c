@@ -97,6 +97,7 @@ void shell_refused(struct shell *shell, const char *what, struct text name, int1
     text_hide_controls(line, strlen(line), "");
     shell_fail(shell, is_denied ? CTL_DENIED : CTL_FAILED, "%s", line);
     free(line);
+    shell->is_unsupported |= error == KAFKA_SECURITY_DISABLED;
     shell_note_denial(shell, what, name, error);
 }
 
@@ -303,6 +304,8 @@ void shell_reset(struct shell *shell)
     admin_reset(shell->admin);
     buf_clear(&shell->out);
     shell->code = CTL_OK;
+    shell->is_unsupported = false;
+    buf_clear(&shell->admin->offered);
     shell->denial.type = 0;
     shell->reported_unreachable = false;
 }

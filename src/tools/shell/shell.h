@@ -74,6 +74,7 @@ struct shell {
     int code;                  /* enum ctl_code */
     bool is_quiet;             /* failures are not printed, since the command retries */
     bool reported_unreachable; /* "no broker can be reached" was printed */
+    bool is_unsupported;       /* the command has failed because the cluster lacks a feature */
     bool has_printed;
     bool is_visitor;    /* of a shared console: nothing of this machine may be used */
     bool ignores_login; /* the credentials in the profile are not read */

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shlex
 import struct
 from collections import Counter
 
@@ -15,11 +14,6 @@ from queues import expect
 from shell import DONE, MISUSED, UNREACHED, Operator, commit
 
 DENIED, MISCONFIGURED = 77, 78
-
-
-def run_remedy(operator: Operator, message: str) -> None:
-    expect_in(": chronikctl ", message)
-    operator.run(*shlex.split(message.split(": chronikctl ")[1]))
 
 
 def the_replication_factor_is_changed(operator: Operator, cluster: Cluster) -> None:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from broker import wait_until
-from changes import expect_in, run_remedy
+from changes import expect_in
 from cluster import Cluster
 from queues import add_dead_letters, add_dlq, expect
-from remedies import follows
+from remedies import commands, follows, offered
 from shell import DONE, MISUSED, Operator
 
 JOBS = ["job-%d" % n for n in range(1200)]
@@ -137,21 +137,27 @@ def a_compacted_queue_counts_only_what_it_keeps(operator: Operator, cluster: Clu
 def remedies_mend_a_dead_letter_queue(operator: Operator, _: Cluster) -> None:
     def name_queue() -> str:
         return operator.fail("group", "alter", "workers", "errors.deadletterqueue.topic.name=dlq.a",
-                             "--yes", code=DONE)
+                             "--yes", "--json", code=DONE)
 
-    def status() -> str:
-        return str(operator.checks().get("dead-letters", {}).get("next", ""))
+    def status() -> list[list[str]]:
+        return commands(operator.checks().get("dead-letters", {"commands": []}))
 
-    run_remedy(operator, name_queue())
+    def warning() -> list[list[str]]:
+        return offered(name_queue())
+
+    def refusal() -> list[list[str]]:
+        return offered(operator.fail("queue", "dead-letters", "workers", "--json"))
+
+    operator.run(*warning()[0])
     for damage, advisers in (
-            (("delete",), (status, lambda: operator.fail("queue", "dead-letters", "workers"))),
-            (("alter", "--unset", "errors.deadletterqueue.group.enable"), (status, name_queue)),
+            (("delete",), (status, refusal)),
+            (("alter", "--unset", "errors.deadletterqueue.group.enable"), (status, warning)),
             (("alter", "-s", "cleanup.policy=compact"), (status,))):
         for adviser in advisers:
             operator.run("topic", *damage, "dlq.a", "--yes")
             expect_in("warning: dlq.a", name_queue())
-            run_remedy(operator, adviser())
-            expect("after the remedy", (status(), name_queue()), ("", ""))
+            operator.run(*adviser()[0])
+            expect("after the remedy", (status(), name_queue()), ([], ""))
 
 
 ON_ONE_NODE = [a_lost_share_state_is_initialised_again, only_the_rejected_record_is_replayed,

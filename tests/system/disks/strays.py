@@ -3,7 +3,6 @@
 import fcntl
 import os
 import pathlib
-import shlex
 import shutil
 import struct
 import subprocess
@@ -13,6 +12,7 @@ import groups
 import wire
 from broker import ROOT, Failed, Skipped, wait_until
 from checks import same as expect_equal
+from remedies import commands
 from sites import json_rows
 
 NOT_LEADER, TOPIC_DENIED, CLUSTER_DENIED, USAGE, DENIED = 6, 29, 31, 2, 77
@@ -41,7 +41,7 @@ def run_remedy(case, state="note"):
                                   if row["check"] == "strays"],
                          20, "status names the stray logs", pause=0.2)
     expect_equal(row["state"], state)
-    ctl(case, *shlex.split(row["next"].partition(": chronikctl ")[2]))
+    ctl(case, *commands(row)[0])
 
 
 def plant(log, directory, name):

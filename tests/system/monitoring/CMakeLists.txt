@@ -3,7 +3,10 @@
 system_test(monitoring/page page_test)
 add_custom_target(metrics_md COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/page_test --write
                   --build ${CMAKE_BINARY_DIR} DEPENDS chronikd chronikctl)
-add_dependencies(docs metrics_md)
+system_test(monitoring/checks checks_test)
+add_custom_target(troubleshooting_md COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/checks_test --write
+                  --build ${CMAKE_BINARY_DIR} DEPENDS chronikd chronikctl)
+add_dependencies(docs metrics_md troubleshooting_md)
 
 # With Debian's package `prometheus`.
 system_test(monitoring/prometheus prometheus_test --suite healthy)

@@ -1,6 +1,5 @@
 """A cluster and its faults, for the tests of chronikctl status and recover."""
 
-import shlex
 import shutil
 import struct
 
@@ -9,7 +8,7 @@ from broker import Failed, wait_until
 from checks import expect
 from disk import Disk
 from plans import Recover
-from remedies import confirm
+from remedies import commands, confirm
 from sites import Fixture, json_rows
 
 NOT_HEALTHY, STORAGE_ERROR = 3, 56
@@ -56,7 +55,7 @@ class Case(Fixture):
     def remedy(self, row):
         """Applies the plan of the row's remedy, or else runs its first command."""
         return (Recover(self.chronikctl, self.cluster).follow_advice(row["next"]) or
-                self.rows(*shlex.split(row["next"].split(": chronikctl ")[1].split("; ")[0])))
+                self.rows(*commands(row)[0]))
 
     def wait_until_healthy(self):
         self.ctl("status", "--wait")

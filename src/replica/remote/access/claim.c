@@ -136,7 +136,7 @@ static enum claim_case claim_case_of(const struct remote_storage *storage)
     return claim_is_contested(storage) && !stamp_holds_bucket(storage) ? CLAIM_CONTEST : CLAIM_NONE;
 }
 
-static struct text claim_advice(enum claim_case found, struct arena *arena)
+static struct remedy claim_advice(enum claim_case found, struct arena *arena)
 {
     const struct problem_subject cluster = { .node = -1 };
     return problem_advice(CLAIM_CASES[found].problem, &cluster, 1, true, arena);
@@ -150,7 +150,7 @@ void claim_log(struct remote_storage *storage)
         struct arena arena = { 0 };
         diag_error(storage->replicas->diag, DIAG_REPLICA, "[%s] %s; %s",
                    problem_info(CLAIM_CASES[found].problem)->id, CLAIM_CASES[found].message,
-                   claim_advice(found, &arena).data);
+                   claim_advice(found, &arena).text.data);
         arena_release(&arena);
     }
     storage->stamp.logged_claim = CLAIM_CASES[found].problem;

@@ -104,7 +104,8 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
             EXTRA(NUMBER, "skipped", "offsets that the source deleted before they were copied"),   \
             EXTRA(NUMBER, "late", "offsets of the source beyond the stop"),                        \
             COLUMN(TEXT, "next", "next step"),                                                     \
-            EXTRA(TEXT, "problem", "id of the problem, as in chronikctl recover"))
+            EXTRA(TEXT, "problem", "id of the problem, as in chronikctl recover"),                 \
+            EXTRA(LINES, "commands", "the complete commands in the next step"))
 #define KEPT_COLUMNS                                                                               \
     COLUMNS(COLUMN(TEXT, "kind", "topic, records, offsets, replica, stray or objects"),            \
             COLUMN(TEXT, "topic", "name of the topic, or of a group"),                             \

@@ -37,6 +37,7 @@ enum column_kind {
     COLUMN_KIND_BYTES, /* "1.2G", and x_bytes in JSON */
     COLUMN_KIND_TIME,  /* "3d", and x_ms in JSON */
     COLUMN_KIND_IDS,   /* "1,2,3", and an array in JSON */
+    COLUMN_KIND_LINES, /* an array of strings in JSON; even --wide omits it */
 };
 
 struct column {

@@ -185,9 +185,10 @@ static void expiry_note_no_effect(struct ctl *ctl, const char *topic, const stru
         expiry->n_records == 0 && !expiry->is_estimate) {
         ctl_note(ctl,
                  "%s: the new retention frees no space at once, because no whole segment expires. "
-                 "To see what the deletion of all records would free: chronikctl topic trim "
-                 "--before latest --plan %s%s",
-                 topic, topic[0] == '-' ? "-- " : "", topic);
+                 "To see what the deletion of all records would free: %s",
+                 topic,
+                 ctl_offer(ctl, "`chronikctl topic trim --before latest --plan {topics}`",
+                           .topic = text_of(topic)));
     }
 }
 

@@ -4,6 +4,7 @@
 #include "tools/shell/units.h"
 #include "tools/admin/requests.h"
 
+#include <chronik/base/problem.h>
 #include <chronik/meta/acl_futility.h>
 #include <chronik/meta/config.h>
 
@@ -161,19 +162,19 @@ void warn_of_dead_letter_queue(struct ctl *ctl, struct text name)
         !text_is(warn_setting(warn_read_settings(ctl, TEXT_NULL),
                               "errors.deadletterqueue.auto.create.topics.enable"),
                  "true")) {
-        ctl_note(ctl,
-                 "warning: %.*s does not exist, so dead letters are dropped; create it: chronikctl "
-                 "topic create %.*s errors.deadletterqueue.group.enable=true",
-                 TEXT_ARG(name), TEXT_ARG(name));
+        ctl_note(
+            ctl, "warning: %.*s does not exist, so dead letters are dropped; %s", TEXT_ARG(name),
+            admin_offer(&ctl->admin, ADVISE(ADVICE_CREATE_QUEUE, &ctl->admin.arena, .topic = name))
+                .data);
     } else if (admin_may(&ctl->admin, ACL_TOPIC, name, ACL_ALTER_CONFIGS) &&
                warn_is_read_only(ctl, name)) {
         ctl_note(ctl, "warning: %.*s is read-only, so dead letters are dropped. Use another topic.",
                  TEXT_ARG(name));
     } else if (text_is(warn_setting(queue, "errors.deadletterqueue.group.enable"), "false")) {
-        ctl_note(ctl,
-                 "warning: %.*s takes no dead letters, so they are dropped; enable it: chronikctl "
-                 "topic alter %.*s errors.deadletterqueue.group.enable=true --yes",
-                 TEXT_ARG(name), TEXT_ARG(name));
+        ctl_note(
+            ctl, "warning: %.*s takes no dead letters, so they are dropped; %s", TEXT_ARG(name),
+            admin_offer(&ctl->admin, ADVISE(ADVICE_ENABLE_QUEUE, &ctl->admin.arena, .topic = name))
+                .data);
     } else if (config_list_has(warn_setting(queue, "cleanup.policy"), "compact")) {
         ctl_note(ctl,
                  "warning: %.*s is compacted: it keeps only the last dead letter of each key, and "

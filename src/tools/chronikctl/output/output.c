@@ -3,6 +3,7 @@
 #include "output.h"
 
 #include <chronik/base/json.h>
+#include <chronik/base/remedy.h>
 
 void output_init(struct output *output, const struct column *columns, bool json,
                  struct arena *arena, struct buf *out)
@@ -63,13 +64,14 @@ static void output_add(struct output *output, struct text text, int64_t number)
 
 void output_text(struct output *output, struct text value)
 {
-    check(output->at->kind == COLUMN_KIND_TEXT);
+    check(output->at->kind == COLUMN_KIND_TEXT || output->at->kind == COLUMN_KIND_LINES);
     output_add(output, value, -1);
 }
 
 void output_number(struct output *output, int64_t value)
 {
-    check(output->at->kind != COLUMN_KIND_TEXT && output->at->kind != COLUMN_KIND_IDS);
+    check(output->at->kind != COLUMN_KIND_TEXT && output->at->kind != COLUMN_KIND_IDS &&
+          output->at->kind != COLUMN_KIND_LINES);
     output_add(output, TEXT_NULL, max_i64(value, -1));
 }
 
@@ -129,7 +131,10 @@ static void output_escape_controls(struct buf *out, size_t at)
 static void output_put_value(struct json_writer *w, const struct column *column,
                              const struct output_cell *cell)
 {
-    if (cell->text.data == NULL && cell->number < 0) {
+    size_t at = w->out->len;
+    if (column->kind == COLUMN_KIND_LINES) {
+        remedy_put_commands(w, NULL, cell->text);
+    } else if (cell->text.data == NULL && cell->number < 0) {
         json_put_null(w, NULL);
     } else if (cell->text.data == NULL) {
         json_put_int(w, NULL, cell->number);
@@ -138,10 +143,9 @@ static void output_put_value(struct json_writer *w, const struct column *column,
         json_put_raw(w, NULL, cell->text);
         json_end_array(w);
     } else {
-        size_t at = w->out->len;
         json_put_text(w, NULL, cell->text);
-        output_escape_controls(w->out, at);
     }
+    output_escape_controls(w->out, at);
 }
 
 static void output_put_object(struct output *output, const struct output_view *view,
@@ -186,7 +190,7 @@ void output_render(struct output *output)
     }
     memcpy(view.columns, query->shown, sizeof view.columns);
     for (const struct column *c = output->columns; query->n_shown == 0 && c->name != NULL; c++) {
-        if (!c->is_extra || output->json || output->is_wide) {
+        if (!c->is_extra || output->json || (output->is_wide && c->kind != COLUMN_KIND_LINES)) {
             check(view.n_columns < OUTPUT_COLUMNS_MAX);
             view.columns[view.n_columns++] = c;
         }

@@ -10,7 +10,7 @@
 enum { OUTPUT_COLUMNS_MAX = 24 };
 
 struct output_cell {
-    struct text text; /* of TEXT and IDS; null: unknown */
+    struct text text; /* of TEXT, IDS and LINES; null: unknown */
     int64_t number;   /* of the other kinds; -1: unknown */
 };
 

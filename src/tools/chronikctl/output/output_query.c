@@ -9,7 +9,8 @@
 
 static bool query_is_numeric(const struct column *column)
 {
-    return column->kind != COLUMN_KIND_TEXT && column->kind != COLUMN_KIND_IDS;
+    return column->kind != COLUMN_KIND_TEXT && column->kind != COLUMN_KIND_IDS &&
+           column->kind != COLUMN_KIND_LINES;
 }
 
 /* ---- the flags --------------------------------------------------------------------------------*/

@@ -87,7 +87,8 @@ static struct text table_cell(struct table *t, const struct column *column,
 
 static bool table_is_text(const struct column *column)
 {
-    return column->kind == COLUMN_KIND_TEXT || column->kind == COLUMN_KIND_IDS;
+    return column->kind == COLUMN_KIND_TEXT || column->kind == COLUMN_KIND_IDS ||
+           column->kind == COLUMN_KIND_LINES;
 }
 
 /* ---- widths -----------------------------------------------------------------------------------*/

@@ -1,6 +1,6 @@
 // Users, access rules and quotas; and the list of transactions, which has the same form.
 
-import { ask, Failure } from "./ask";
+import { ask, Unsupported } from "./ask";
 import { browse } from "./browse";
 import { Change, change } from "./change";
 import { button, Child, h, show, written } from "./dom";
@@ -250,7 +250,7 @@ export function listing(part: Part, root: HTMLElement, signal: AbortSignal): () 
         every: 10000,
         rows: async () => {
             const rows = await ask<Row>(part.words, signal).catch((error) => {
-                if (error instanceof Failure && /authorizer/i.test(error.message)) {
+                if (error instanceof Unsupported) {
                     return []; // rules are switched off
                 }
                 throw error;

@@ -4,6 +4,9 @@ import { post } from "./post";
 
 export class Failure extends Error {}
 
+/** The cluster lacks the feature, or has it switched off. */
+export class Unsupported extends Failure {}
+
 const DONE = 0,
     NO = 3,
     UNREACHED = 69,
@@ -14,6 +17,7 @@ interface Ending {
     code: number;
     said: string;
     reads_only: boolean;
+    unsupported?: true;
 }
 
 interface Answer<Row> extends Ending {
@@ -106,7 +110,7 @@ export async function ask<Row>(words: (string | number)[], signal?: AbortSignal)
     const found = await answer<Row>(words.map(String), signal);
     const rows = found.rows.filter((row) => !isFailure(row));
     if (found.code !== DONE && found.code !== NO && rows.length === 0) {
-        const failure = new Failure(found.said);
+        const failure = new (found.unsupported ? Unsupported : Failure)(found.said);
         if (found.code === DENIED && signal && connection.isShared) {
             denials.set(signal, denied.set(query, failure));
         }

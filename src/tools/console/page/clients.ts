@@ -8,7 +8,7 @@ import {
     SET_QUOTA,
     TRANSACTIONS,
 } from "./access";
-import { ask, Failure } from "./ask";
+import { ask, Unsupported } from "./ask";
 import { browse } from "./browse";
 import { change, prefilled } from "./change";
 import { button, Child, h, show, written } from "./dom";
@@ -161,7 +161,7 @@ function connected(root: HTMLElement, signal: AbortSignal): void {
             try {
                 return await ask<Client>(["client", "list"], signal);
             } catch (error) {
-                isUnsupported = error instanceof Failure && /cannot list its/.test(error.message);
+                isUnsupported = error instanceof Unsupported;
                 if (!isUnsupported) {
                     throw error;
                 }

@@ -20,6 +20,7 @@ interface Check {
     what: string;
     affected: number;
     next: string;
+    commands: string[];
 }
 
 const LAGGING = 200; // groups whose lag is asked for at once
@@ -71,7 +72,8 @@ function verdict(checks: Check[]): HTMLElement {
                 " ",
                 written(check.what),
                 check.next ? h("p", { class: "next" }, "Next: ", written(check.next)) : null,
-                check.next?.includes("chronikctl balance") && h("p", null, balanceButton()),
+                check.commands.some((line) => line.startsWith("chronikctl balance")) &&
+                    h("p", null, balanceButton()),
             ),
         ),
     );

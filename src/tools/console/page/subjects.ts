@@ -1,6 +1,6 @@
 // The schema registry: subjects, their versions, and the difference between two.
 
-import { act, ask, Failure, repeat } from "./ask";
+import { act, ask, Unsupported, repeat } from "./ask";
 import { browse } from "./browse";
 import { change, prefilled } from "./change";
 import { difference } from "./difference";
@@ -33,7 +33,7 @@ export function subjects({ root, signal }: Page): void {
     let isAbsent = false;
     const load = async (): Promise<string[]> => {
         const rows = await ask<[string]>(["subjects"], signal).catch((error) => {
-            isAbsent = error instanceof Failure && /has no schema registry/.test(error.message);
+            isAbsent = error instanceof Unsupported;
             if (!isAbsent) {
                 throw error;
             }

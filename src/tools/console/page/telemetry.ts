@@ -1,6 +1,6 @@
 // The metrics that producers and consumers push (KIP-714), and the subscriptions that ask for them.
 
-import { ask, askEach, Failure, quoted, repeat } from "./ask";
+import { ask, askEach, Unsupported, quoted, repeat } from "./ask";
 import { browse } from "./browse";
 import { change } from "./change";
 import { line, spark } from "./chart";
@@ -216,7 +216,7 @@ export function pushingClients(root: HTMLElement, signal: AbortSignal): Child {
                 const rows = await ask<Client>(["clients"], signal);
                 return rows.sort((a, b) => (a[2] < b[2] ? -1 : 1));
             } catch (error) {
-                isSilent = error instanceof Failure && /do not show/.test(error.message);
+                isSilent = error instanceof Unsupported;
                 if (!isSilent) {
                     throw error;
                 }

@@ -257,10 +257,12 @@ static void consume_not_member(void *owner, enum kafka_error error, int problem)
     if (error == KAFKA_INCONSISTENT_GROUP_PROTOCOL) {
         shell_refused(
             c->shell, "group", text_of(c->group), error,
-            arena_printf(&c->shell->admin->arena,
-                         "the group has another type or assignor, see chronikctl group list; "
-                         "a share group is read by: chronikctl queue consume %s -g %s",
-                         c->topics.items->name, c->group));
+            admin_offer(
+                c->shell->admin,
+                REMEDY("the group has another type or assignor, see chronikctl group list; "
+                       "a share group is read by: `chronikctl queue consume {topics} -g {value}`",
+                       &c->shell->admin->arena, .topic = text_of(c->topics.items->name),
+                       .value = text_of(c->group))));
     } else if (error != KAFKA_NONE) {
         shell_refused(c->shell, "group", text_of(c->group), error, TEXT_NULL);
     } else {

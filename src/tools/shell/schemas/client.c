@@ -5,6 +5,7 @@
  * registry, and only as well protected as it goes to the brokers. The profile may ask for more. */
 #include "client.h"
 
+#include "tools/admin/older_nodes.h"
 #include "tools/admin/requests.h"
 #include "tools/shell/profile_proxy.h"
 
@@ -21,7 +22,7 @@
 enum { SCHEMA_RESPONSE_MAX = 64 << 20 }; /* bytes */
 
 #define schema_fail(client, exit_code, ...)                                                        \
-    ((client)->code = (exit_code), buf_clear(&(client)->problem),                                  \
+    ((client)->code = (exit_code), (client)->remedy = REMEDY_EMPTY, buf_clear(&(client)->problem), \
      buf_printf(&(client)->problem, __VA_ARGS__))
 
 /* ---- opening ----------------------------------------------------------------------------------*/
@@ -358,6 +359,8 @@ void schema_client_close(struct schema_client *client)
 void schema_client_report(struct schema_client *client)
 {
     if (client->code != CTL_OK) {
+        client->shell->is_unsupported |= client->is_absent;
+        admin_offer(client->shell->admin, client->remedy);
         shell_fail(client->shell, client->code, "%.*s", (int)client->problem.len,
                    (char *)client->problem.data);
         client->code = CTL_OK;
@@ -372,27 +375,25 @@ struct schema_exchange {
     const struct json_node *response;
 };
 
-/* Appends the remedy for "User NAME is denied operation OPERATION on TYPE NAME", which is the
- * refusal of chronikd's registry. */
-static void schema_put_remedy(struct schema_client *client, struct text message)
+/* Appends the remedy if the error is a denial of chronikd's registry. */
+static void schema_put_remedy(struct schema_client *client, const struct json_node *error)
 {
-    static const char DENIED[] = " is denied operation ";
-    const char *at = memmem(message.data, message.len, DENIED, sizeof DENIED - 1);
+    const struct json_node *denied = json_tree_get(error, "denied");
+    struct registry_denial denial = { json_tree_string(denied, "user"),
+                                      json_tree_string(denied, "operation"),
+                                      json_tree_string(denied, "type"),
+                                      json_tree_string(denied, "name") };
     int8_t type, operation;
-    if (at == NULL || !text_starts_with(message, "User ")) {
-        return;
+    if (denied == NULL) {
+        denial = older_nodes_denial(json_tree_string(error, "message"));
     }
-    struct text user = text_part(message.data, (size_t)(at - message.data));
-    struct text rest =
-        text_part(at + sizeof DENIED - 1, message.len - user.len - (sizeof DENIED - 1));
-    text_cut(&user, ' ');
-    if (acl_find_operation(text_cut(&rest, ' '), &operation) &&
-        text_is(text_cut(&rest, ' '), "on") && acl_find_type(text_cut(&rest, ' '), &type)) {
+    if (denial.operation.len > 0 && denial.type.len > 0 &&
+        acl_find_operation(denial.operation, &operation) && acl_find_type(denial.type, &type)) {
         const struct right right = { .type = (enum acl_type)type,
-                                     .name = rest,
+                                     .name = denial.name,
                                      .operation = (enum acl_operation)operation };
-        struct text remedy = right_remedy(&client->arena, user, &right);
-        buf_printf(&client->problem, "\n%.*s", TEXT_ARG(remedy));
+        client->remedy = right_remedy(&client->arena, denial.user, &right);
+        buf_printf(&client->problem, "\n%.*s", TEXT_ARG(client->remedy.text));
     }
 }
 
@@ -427,7 +428,7 @@ static void schema_responded(struct http_call *call, struct http_response *respo
     } else if (message.len > 0) {
         schema_fail(client, client->status == 403 ? CTL_DENIED : CTL_FAILED, "%.*s",
                     TEXT_ARG(message));
-        schema_put_remedy(client, message);
+        schema_put_remedy(client, tree);
     } else {
         schema_fail(client, CTL_FAILED, "%.*s does not answer like a schema registry (status %d)",
                     TEXT_ARG(url), client->status);
@@ -462,9 +463,10 @@ const struct json_node *schema_call(struct schema_client *client, const char *me
     /* Every other method may be repeated. */
     size_t n_attempts = strcmp(method, "DELETE") == 0 ? 1 : client->n_urls;
     for (size_t i = 0; i < n_attempts; i++) {
-        exchange.call.url =
-            arena_printf(&client->arena, "%.*s%s", TEXT_ARG(client->urls[client->current]), path)
-                .data;
+        exchange.call.url = arena_printf(&client->arena, "%.*s%s%cexplainDenial=true",
+                                         TEXT_ARG(client->urls[client->current]), path,
+                                         strchr(path, '?') != NULL ? '&' : '?')
+                                .data;
         schema_send(&exchange);
         if (client->status == 401 && schema_inherit_login(client)) {
             schema_send(&exchange);

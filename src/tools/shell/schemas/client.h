@@ -13,9 +13,10 @@ struct schema_client {
 
     /* The outcome of the last call. */
     enum ctl_code code;
-    int status;         /* of HTTP; 0: no response */
-    struct buf problem; /* a sentence, unless the code is CTL_OK */
-    bool is_absent;     /* opening failed because the cluster has no registry */
+    int status;           /* of HTTP; 0: no response */
+    struct buf problem;   /* a sentence, unless the code is CTL_OK */
+    struct remedy remedy; /* with which `problem` ends; may be empty */
+    bool is_absent;       /* opening failed because the cluster has no registry */
 
     /* Private. */
     struct admin admin; /* the loop, and the connection that finds the registry */

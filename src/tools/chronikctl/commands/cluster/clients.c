@@ -230,6 +230,7 @@ void run_client_list(struct ctl *ctl)
     clients_read(ctl, metadata, &clients);
     ctl_note_confined(ctl, ACL_DESCRIBE, "connections");
     if (clients.unsupported >= 0) {
+        ctl->shell.is_unsupported = true;
         ctl_fail(ctl, CTL_FAILED,
                  "node %d cannot list its clients: it runs Apache Kafka, or an older chronikd",
                  clients.unsupported);

@@ -40,9 +40,8 @@ static bool duty_set(struct ctl *ctl, const struct node_view *node, enum broker_
     const struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_BROKER, name);
     if (node->is_offline) {
         ctl_fail(ctl, CTL_FAILED,
-                 "node %d is offline: start it, or, if it is lost for good, remove it: "
-                 "chronikctl node delete %d",
-                 node->id, node->id);
+                 "node %d is offline: start it, or, if it is lost for good, remove it: %s",
+                 node->id, ctl_offer(ctl, "`chronikctl node delete {node}`", .node = node->id));
         return false;
     }
     const struct incremental_alter_configs_response *response =

@@ -7,8 +7,8 @@
 enum { EVENTS_SHOWN = 100, EVENTS_POLL_MS = 250 };
 
 #define EVENTS_OFF                                                                                 \
-    "The audit trail is off. It needs level 14 (chronikctl upgrade), and then: chronikctl config " \
-    "alter chronik.audit.enable=true"
+    "The audit trail is off. It needs level 14 (`chronikctl upgrade`), and then: "                 \
+    "`chronikctl config alter chronik.audit.enable=true`"
 
 /* ---- the command line -------------------------------------------------------------------------*/
 
@@ -123,7 +123,7 @@ static bool events_show_newest(struct ctl *ctl, struct event_feed *feed)
     }
     ctl_note_confined(ctl, ACL_DESCRIBE_CONFIGS, "events");
     if (!events.is_enabled && !args_has(&ctl->args, FLAG_FOLLOW)) {
-        ctl_note(ctl, EVENTS_OFF);
+        ctl_note(ctl, "%s", ctl_offer(ctl, EVENTS_OFF, .node = -1));
     }
     if (events.has_older && !args_has(&ctl->args, FLAG_NUMBER)) {
         ctl_note(ctl,
@@ -184,7 +184,7 @@ static void events_note_end(struct events_follower *f)
                  f->n_lost);
     }
     if (!f->feed.is_enabled && !f->has_noted_off) {
-        ctl_note(f->ctl, EVENTS_OFF);
+        ctl_note(f->ctl, "%s", ctl_offer(f->ctl, EVENTS_OFF, .node = -1));
     }
     f->has_noted_off = !f->feed.is_enabled;
     f->n_lost = 0;

@@ -26,27 +26,22 @@ struct finding *findings_append(struct ctl *ctl, struct findings *to, enum probl
     return &to->items[to->n++];
 }
 
-void findings_take_remedy(struct ctl *ctl, struct findings *findings, size_t from,
-                          struct text remedy)
+void findings_take_remedy(struct findings *findings, size_t from,
+                          const struct describe_health_response_warning *warning)
 {
-    struct arena *arena = &ctl->admin.arena;
-    struct finding *items = findings->items + from;
-    size_t n = findings->n - from;
-    struct problem_subject *subjects = ctl_items(ctl, n, problem_subject);
-    for (size_t i = 0; i < n; i++) {
-        subjects[i] = PROBLEM_SUBJECT(&items[i].fact);
-    }
-    bool is_whole = text_equal(remedy, problem_advice(items->problem, subjects, n, true, arena));
-    bool is_first = text_equal(remedy, problem_advice(items->problem, subjects, n, false, arena));
-    for (size_t i = 0; i < n; i++) {
-        items[i].advice = is_whole || is_first ? TEXT_NULL : remedy;
-        items[i].lacks_last_resort = !is_whole;
+    bool is_standard =
+        warning->remedy_kind == REMEDY_STANDARD || warning->remedy_kind == REMEDY_LAST_RESORT;
+    for (struct finding *f = findings->items + from; f < findings->items + findings->n; f++) {
+        f->lacks_last_resort = warning->remedy_kind != REMEDY_LAST_RESORT;
+        if (!is_standard || f->problem == PROBLEM_OTHER_FAULT) {
+            f->advice = (struct remedy){ .text = warning->remedy, .commands = warning->commands };
+        }
     }
 }
 
 static bool findings_share_advice(const struct finding *a, const struct finding *b)
 {
-    return b->advice.data == NULL && a->problem == b->problem && a->is_fault == b->is_fault &&
+    return b->advice.text.data == NULL && a->problem == b->problem && a->is_fault == b->is_fault &&
            problem_shares_remedy(a->problem, &PROBLEM_SUBJECT(&a->fact),
                                  &PROBLEM_SUBJECT(&b->fact));
 }
@@ -61,7 +56,7 @@ void findings_advise(struct ctl *ctl, struct findings *findings, size_t from)
     for (struct finding *f = findings->items + from; f < end; f++) {
         bool with_last_resort = false;
         size_t n = 0;
-        if (f->advice.data != NULL) {
+        if (f->advice.text.data != NULL) {
             continue;
         }
         for (const struct finding *other = f; other < end; other++) {
@@ -70,8 +65,8 @@ void findings_advise(struct ctl *ctl, struct findings *findings, size_t from)
                 with_last_resort |= !other->lacks_last_resort;
             }
         }
-        struct text remedy = problem_remedy(f->problem, subjects, n, &ctl->admin.arena);
-        struct text advice =
+        struct remedy remedy = problem_remedy(f->problem, subjects, n, &ctl->admin.arena);
+        struct remedy advice =
             problem_advice(f->problem, subjects, n, with_last_resort, &ctl->admin.arena);
         for (struct finding *other = f; other < end; other++) {
             if (findings_share_advice(f, other)) {
@@ -83,18 +78,19 @@ void findings_advise(struct ctl *ctl, struct findings *findings, size_t from)
 }
 
 /* Advice that refers to a plan of recover would be out of place among those plans. */
-struct text finding_remedy(struct ctl *ctl, const struct finding *f)
+struct remedy finding_remedy(struct ctl *ctl, const struct finding *f)
 {
-    static const char PLAN[] = "apply the plan";
-    if (f->remedy.data != NULL) {
+    if (f->remedy.text.data != NULL) {
         return f->remedy;
     }
-    if (f->advice.len == 0 ||
-        memmem(f->advice.data, f->advice.len, PLAN, sizeof PLAN - 1) != NULL) {
+    if (f->advice.text.len == 0 || remedy_has_command(&f->advice, text_of(PROBLEM_PLAN_COMMAND))) {
         return problem_remedy(f->problem, &PROBLEM_SUBJECT(&f->fact), 1, &ctl->admin.arena);
     }
-    return arena_printf(&ctl->admin.arena, "%c%.*s", toupper((unsigned char)f->advice.data[0]),
-                        (int)f->advice.len - 1, f->advice.data + 1);
+    struct remedy remedy = { .commands = f->advice.commands };
+    remedy.text =
+        arena_printf(&ctl->admin.arena, "%c%.*s", toupper((unsigned char)f->advice.text.data[0]),
+                     (int)f->advice.text.len - 1, f->advice.text.data + 1);
+    return remedy;
 }
 
 struct text findings_ids(struct ctl *ctl, const struct findings *findings, size_t from)

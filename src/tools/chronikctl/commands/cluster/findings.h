@@ -4,6 +4,7 @@
 
 #include "tools/chronikctl/ctl.h"
 
+#include <chronik/base/health_checks.h>
 #include <chronik/base/problem.h>
 
 struct finding {
@@ -13,8 +14,8 @@ struct finding {
     struct text message;
     /* What status prints. A check sets it only for a remedy that the table of problems lacks. It is
      * empty if the remedy of another problem applies. */
-    struct text advice;
-    struct text remedy;            /* what recover prints; null: finding_remedy() knows it */
+    struct remedy advice;
+    struct remedy remedy;          /* what recover prints; null: finding_remedy() knows it */
     bool lacks_last_resort;        /* its plan cannot work now */
     const struct hanging_txn *txn; /* of PROBLEM_TRANSACTION_HANGING */
 };
@@ -35,15 +36,15 @@ void *findings_grow(struct ctl *ctl, void *items, size_t n, size_t size);
 
 /* Takes the remedy that a node has sent for the findings from `from` on, unless it is that of the
  * table of problems, which findings_advise() words for all nodes at once. */
-void findings_take_remedy(struct ctl *ctl, struct findings *findings, size_t from,
-                          struct text remedy);
+void findings_take_remedy(struct findings *findings, size_t from,
+                          const struct describe_health_response_warning *warning);
 
 /* Completes the advice and the remedy of the findings from `from` on. The findings of one problem
  * share a text that names all their nodes and topics. */
 void findings_advise(struct ctl *ctl, struct findings *findings, size_t from);
 
 /* Returns the remedy as full sentences, without the last resort. */
-struct text finding_remedy(struct ctl *ctl, const struct finding *f);
+struct remedy finding_remedy(struct ctl *ctl, const struct finding *f);
 
 /* Returns the distinct ids of the findings from `from` on, separated by commas; null: none. */
 struct text findings_ids(struct ctl *ctl, const struct findings *findings, size_t from);

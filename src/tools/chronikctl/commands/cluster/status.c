@@ -6,8 +6,10 @@
 
 #include "cluster.h"
 #include "page.h"
+#include "tools/admin/older_nodes.h"
 #include "tools/admin/polling.h"
 
+#include <chronik/base/json.h>
 #include <errno.h>
 
 enum {
@@ -45,7 +47,6 @@ static void status_run_checks(struct status *s)
     status_check_warnings(s);
     status_put_remedies(s);
     buf_release(&s->what);
-    buf_release(&s->next);
     buf_release(&s->remedies);
     buf_release(&s->advised);
     buf_release(&s->reported);
@@ -66,20 +67,11 @@ bool cluster_view_put_checks(struct ctl *ctl, const struct cluster_view *view)
     return status_put_checks(ctl, view, NULL);
 }
 
-static const char WAITS_EMPTY[] = "its admission to a cluster, since it is empty";
-
-/* Returns the problem that status_find_serving() has described. */
-static enum problem status_problem_of_wait(const struct buf *fault)
-{
-    bool is_empty = memmem(fault->data, fault->len, WAITS_EMPTY, sizeof WAITS_EMPTY - 1) != NULL;
-    return is_empty ? PROBLEM_NODE_EMPTY : PROBLEM_NO_CONTROLLER;
-}
-
 /* A node that does not serve would hold Metadata until the timeout, but it answers DescribeHealth.
  * Asks the addresses in turn, and leaves the client at the first node that serves. If there is no
- * such node, `fault` describes a node that waits for a majority, or that is empty. Returns false
- * after reporting that no node responds. */
-static bool status_find_serving(struct ctl *ctl, struct buf *fault)
+ * such node, `fault` and `problem` describe a node that waits for a majority, or that is empty.
+ * Returns false after reporting that no node responds. */
+static bool status_find_serving(struct ctl *ctl, struct buf *fault, enum problem *problem)
 {
     size_t first = 0;
     buf_clear(fault);
@@ -102,8 +94,9 @@ static bool status_find_serving(struct ctl *ctl, struct buf *fault)
         } else if (call->at == first) {
             break;
         }
-        if (fault->len == 0 && (text_starts_with(health->waiting_for, "a majority") ||
-                                text_starts_with(health->waiting_for, WAITS_EMPTY))) {
+        enum node_wait wait = older_nodes_wait(health);
+        if (fault->len == 0 && (wait == NODE_WAIT_MAJORITY || wait == NODE_WAIT_EMPTY)) {
+            *problem = wait == NODE_WAIT_EMPTY ? PROBLEM_NODE_EMPTY : PROBLEM_NO_CONTROLLER;
             client_node_put_address(client_node_at(ctl->admin.client, call->at), fault);
             buf_printf(fault, " is running, and waits for %.*s", TEXT_ARG(health->waiting_for));
         }
@@ -113,20 +106,19 @@ static bool status_find_serving(struct ctl *ctl, struct buf *fault)
 }
 
 /* Returns false if no node responds, which is reported, or if the nodes keep waiting for a
- * majority, which `fault` then describes. */
-static bool status_await_serving(struct ctl *ctl, struct buf *fault)
+ * majority, which `fault` and `problem` then describe. */
+static bool status_await_serving(struct ctl *ctl, struct buf *fault, enum problem *problem)
 {
     ctl->admin.node_wait_ms = 0; /* an unreachable node is a result of the checks */
     struct polling polling = polling_begin(&ctl->admin, STATUS_ELECTION);
     bool is_noted = false;
-    while (status_find_serving(ctl, fault)) {
+    while (status_find_serving(ctl, fault, problem)) {
         uint64_t waited_ms = (loop_clock_ns(ctl->admin.loop) - polling.since_ns) / NS_PER_MS;
         if (fault->len > 0 && !is_noted && waited_ms >= STATUS_NOTICE_MS) {
             is_noted = true;
             ctl_note(ctl, "waiting for the cluster to elect a controller");
         }
-        if (fault->len == 0 || status_problem_of_wait(fault) == PROBLEM_NODE_EMPTY ||
-            !polling_pause(&polling)) {
+        if (fault->len == 0 || *problem == PROBLEM_NODE_EMPTY || !polling_pause(&polling)) {
             return fault->len == 0;
         }
     }
@@ -136,8 +128,9 @@ static bool status_await_serving(struct ctl *ctl, struct buf *fault)
 bool status_examine(struct ctl *ctl, struct cluster_view *view, struct findings *findings)
 {
     struct buf fault = { 0 };
-    if (!status_await_serving(ctl, &fault) && fault.len > 0) {
-        struct finding *f = findings_append(ctl, findings, status_problem_of_wait(&fault));
+    enum problem problem = PROBLEM_NONE;
+    if (!status_await_serving(ctl, &fault, &problem) && fault.len > 0) {
+        struct finding *f = findings_append(ctl, findings, problem);
         f->is_fault = true;
         f->message = arena_text(&ctl->admin.arena, text_part((char *)fault.data, fault.len));
     }
@@ -166,6 +159,24 @@ static struct text status_local_ids(struct ctl *ctl, struct text body)
     return findings_ids(ctl, &found, 0);
 }
 
+/* Only the node knows its directory. An older node ignores the query, and sends no JSON. */
+static struct text status_local_command(struct ctl *ctl, const char *host, uint16_t port)
+{
+    struct text body = page_get(ctl, host, port, "/readyz?format=json").body;
+    struct buf unescaped = { 0 };
+    if (body.len == 0) {
+        return TEXT_NULL;
+    }
+    buf_reserve(&unescaped, body.len);
+    struct json_scan scan = { .at = body.data,
+                              .end = body.data + body.len,
+                              .unescaped = &unescaped };
+    struct text command =
+        arena_text(&ctl->admin.arena, json_scan_find(&scan, text_of("commands.0")));
+    buf_release(&unescaped);
+    return command;
+}
+
 /* The node of this machine, by its own word. Returns false if it is not ready. */
 static bool status_check_local(struct ctl *ctl)
 {
@@ -187,6 +198,9 @@ static bool status_check_local(struct ctl *ctl)
     struct text ids = status_local_ids(ctl, page.body);
     output_text(&ctl->output, ids.len > 0 ? advice_text(ADVICE_EXAMINE_DIRECTORY) : TEXT_NULL);
     output_text(&ctl->output, ids);
+    output_text(&ctl->output, ids.len > 0 && ctl->output.json
+                                  ? status_local_command(ctl, host, port)
+                                  : TEXT_NULL);
     ctl->shell.code = is_ready ? ctl->shell.code : CTL_CHECK_FAILED;
     return is_ready;
 }
@@ -196,16 +210,17 @@ void run_status(struct ctl *ctl)
     bool watches = args_has(&ctl->args, FLAG_WATCH), waits = args_has(&ctl->args, FLAG_WAIT);
     uint64_t notice_ns = loop_clock_ns(ctl->admin.loop) + STATUS_NOTICE_MS * NS_PER_MS;
     struct buf fault = { 0 };
+    enum problem problem = PROBLEM_NONE;
     while (true) {
         struct cluster_view view;
         bool is_healthy = false;
         if (args_has(&ctl->args, FLAG_LOCAL)) {
             is_healthy = status_check_local(ctl);
-        } else if (status_await_serving(ctl, &fault)) {
+        } else if (status_await_serving(ctl, &fault, &problem)) {
             is_healthy =
                 cluster_view_collect(&ctl->admin, &view) && status_put_checks(ctl, &view, &fault);
         } else if (fault.len > 0) {
-            const struct problem_info *info = problem_info(status_problem_of_wait(&fault));
+            const struct problem_info *info = problem_info(problem);
             ctl_fail(ctl, CTL_UNREACHABLE, "%.*s. %s", (int)fault.len, (char *)fault.data,
                      info->last_resort != NULL ? info->last_resort : info->remedy);
         }

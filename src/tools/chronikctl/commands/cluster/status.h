@@ -11,10 +11,12 @@ enum { STATUS_NAMED_MAX = 5 }; /* partitions or warnings, before the others are 
 struct status {
     struct ctl *ctl;
     struct cluster_view view;
-    struct buf what, next; /* of the current check; `next` has the lines of status_advise() */
-    struct buf remedies;   /* printed below the table */
-    struct buf advised;    /* those remedies, each between newlines */
-    struct buf *fault;     /* gets the first bad check; may be NULL */
+    struct buf what;     /* of the current check */
+    struct remedy *next; /* its pieces from status_advise() */
+    size_t n_next;
+    struct buf remedies; /* printed below the table */
+    struct buf advised;  /* those remedies, each between newlines */
+    struct buf *fault;   /* gets the first bad check; may be NULL */
     bool is_bad;
     bool is_silent; /* only the findings are wanted */
     struct findings findings;
@@ -25,24 +27,23 @@ struct status {
     struct buf reported; /* the checks of these that have a row, each between newlines */
 };
 
-enum status_state { STATUS_OK, STATUS_NOTE, STATUS_BAD };
-
 /* Runs all checks without printing them. If the node that is asked waits for a majority, that is
  * the only finding, and `view` is left as it is. Returns false after reporting a failure. */
 bool status_examine(struct ctl *ctl, struct cluster_view *view, struct findings *findings);
 
 /* ---- status_table.c ---------------------------------------------------------------------------*/
 
-enum status_state status_state_of(bool is_bad, bool is_noted);
-
 /* Adds an item to a list in which each item is between newlines. Returns false if it was there. */
 bool status_add_once(struct status *s, struct buf *list, struct text item);
 
 /* Adds advice for what is no problem to the current check. */
-void status_advise(struct status *s, struct text advice);
+void status_advise(struct status *s, struct remedy advice);
 
 /* Adds the row of a check, with the text in `what`, the advice for its findings, and `next`. */
-void status_put(struct status *s, const char *check, enum status_state state, int64_t n);
+void status_put_row(struct status *s, const char *check, enum health_severity severity, int64_t n);
+
+/* Adds the row of the condition's check, which has the table's severity if the condition holds. */
+void status_put(struct status *s, enum health_condition condition, bool holds, int64_t n);
 
 /* Adds a finding to the current check, and returns it. Unless the caller gives the finding a
  * message, it gets the state and the message of the check's row. `node` -1: none. */

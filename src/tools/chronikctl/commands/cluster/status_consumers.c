@@ -58,7 +58,7 @@ void status_check_transactions(struct status *s)
     status_find_transactions(s, PROBLEM_TRANSACTION_OVERDUE, "have outlasted their timeouts",
                              found.overdue, found.n_overdue);
     if (found.n + found.n_overdue > 0) {
-        status_put(s, "transactions", STATUS_BAD, (int64_t)(found.n + found.n_overdue));
+        status_put(s, HEALTH_TRANSACTION_STUCK, true, (int64_t)(found.n + found.n_overdue));
     }
 }
 
@@ -127,7 +127,7 @@ static void status_check_offsets(struct status *s, const struct groups *groups)
     }
     if (n > 0) {
         buf_printf(&s->what, "%s", n > STATUS_NAMED_MAX ? "; …" : "");
-        status_put(s, "group-offsets", STATUS_NOTE, n);
+        status_put(s, HEALTH_OFFSET_BEYOND_END, true, n);
     }
 }
 
@@ -195,7 +195,7 @@ void status_check_lag(struct status *s)
     } else {
         buf_printf(&s->what, "no group is behind");
     }
-    status_put(s, "lag", status_state_of(false, status_note_blockers(s, &groups)), most);
+    status_put(s, HEALTH_GROUP_BLOCKED, status_note_blockers(s, &groups), most);
     if (s->view.controller >= 0) { /* else the ends may be those of replaced leaders */
         status_check_offsets(s, &groups);
     }

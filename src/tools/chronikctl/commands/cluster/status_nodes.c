@@ -25,7 +25,7 @@ static bool status_note_duty(struct status *s, const struct node_view *node, int
                                                              : cluster_view_state(node));
     } else if (is_here && node->holds == 0 && n_replicas >= 2 * (int64_t)s->view.n_nodes) {
         buf_printf(&s->what, "; node %d has no replicas yet", node->id);
-        status_advise(s, advice_text(ADVICE_BALANCE));
+        status_advise(s, advice_of(ADVICE_BALANCE, &s->ctl->admin.arena));
     } else {
         return false;
     }
@@ -90,7 +90,7 @@ void status_check_nodes(struct status *s)
         is_noted = status_note_duty(s, node, n_replicas) || is_noted;
         if (status_note_shared_address(s, node)) {
             status_find(s, PROBLEM_NODE_UNREACHABLE, node->id)->advice =
-                advice_text(ADVICE_SEPARATE_ADDRESSES);
+                advice_of(ADVICE_SEPARATE_ADDRESSES, &s->ctl->admin.arena);
             unreachable++;
         } else if (node->error != 0) {
             const char *cause = client_node_problem(s->ctl->admin.client, node->id, node->error);
@@ -101,7 +101,7 @@ void status_check_nodes(struct status *s)
             /* Without a controller, a node that has stopped is not fenced. */
             if (cause != NULL) {
                 status_find(s, PROBLEM_NODE_UNREACHABLE, node->id)->advice =
-                    advice_text(ADVICE_CORRECT_LISTENER);
+                    advice_of(ADVICE_CORRECT_LISTENER, &s->ctl->admin.arena);
             } else {
                 status_find(
                     s, s->view.controller < 0 ? PROBLEM_NODE_OFFLINE : PROBLEM_NODE_UNREACHABLE,
@@ -111,7 +111,8 @@ void status_check_nodes(struct status *s)
         }
     }
     buf_release(&names);
-    status_put(s, "nodes", status_state_of(offline + unreachable > 0, is_noted),
+    bool is_bad = offline + unreachable > 0;
+    status_put(s, is_bad ? HEALTH_NODE_OFFLINE : HEALTH_NODE_IDLE, is_bad || is_noted,
                offline + unreachable);
 }
 
@@ -125,7 +126,7 @@ void status_check_controller(struct status *s)
         buf_printf(&s->what,
                    "the cluster has no controller, so leaders, topics and settings cannot change");
     }
-    status_put(s, "controller", is_there ? STATUS_OK : STATUS_BAD, !is_there);
+    status_put(s, HEALTH_NO_CONTROLLER, !is_there, !is_there);
 }
 
 /* The latest fetch time of any voter, which is close to the leader's clock. */
@@ -160,8 +161,8 @@ void status_check_voters(struct status *s)
     if (quorum == NULL) {
         if (s->has_report) { /* else an older broker, or a user without the right */
             buf_printf(&s->what, "unknown: no controller has described them");
-            status_find(s, PROBLEM_VOTER_MISSING, -1)->advice = text_of("");
-            status_put(s, "voters", STATUS_BAD, 0);
+            status_find(s, PROBLEM_VOTER_MISSING, -1)->advice = REMEDY_EMPTY;
+            status_put(s, HEALTH_VOTER_MISSING, true, 0);
         }
         return;
     }
@@ -209,14 +210,17 @@ void status_check_voters(struct status *s)
     } else if (is_two || is_only_one) {
         buf_printf(&s->what, "%s", is_only_one ? "; no other node has the metadata" : "");
         status_advise(s, s->view.level < LEVEL_OF_VOTERS
-                             ? advice_text(ADVICE_UPGRADE)
+                             ? advice_of(ADVICE_UPGRADE, &s->ctl->admin.arena)
                              : ADVISE(ADVICE_ADD_NODES, &s->ctl->admin.arena, .end = 3));
     }
-    if (missing + n_lacking > 0) {
-        status_find(s, PROBLEM_VOTER_MISSING, -1)->advice = n_lacking > 0 ? TEXT_NULL : text_of("");
+    if (n_lacking > 0) {
+        status_find(s, PROBLEM_VOTER_MISSING, -1);
+    } else if (missing > 0) {
+        status_find(s, PROBLEM_VOTER_MISSING, -1)->advice = REMEDY_EMPTY;
     }
-    status_put(s, "voters", status_state_of(missing + n_lacking > 0, is_only_one || is_two),
-               missing + n_lacking);
+    bool is_bad = missing + n_lacking > 0;
+    status_put(s, is_bad ? HEALTH_VOTER_MISSING : HEALTH_FEW_VOTERS,
+               is_bad || is_only_one || is_two, missing + n_lacking);
 }
 
 void status_check_disks(struct status *s)
@@ -252,10 +256,9 @@ void status_check_disks(struct status *s)
                    refusing->id);
     }
     if (s->what.len > 0) {
-        status_put(
-            s, "disks",
-            status_state_of(n_bad > 0 || fullest > DISK_FULL || refusing != NULL, n_filling > 0),
-            n_bad + n_filling);
+        bool is_bad = n_bad > 0 || fullest > DISK_FULL || refusing != NULL;
+        status_put(s, is_bad ? HEALTH_DISK_UNUSABLE : HEALTH_DISK_FILLING, is_bad || n_filling > 0,
+                   n_bad + n_filling);
     }
 }
 
@@ -272,7 +275,7 @@ void status_check_level(struct status *s)
     buf_printf(&s->what, "chronik.version %d", s->view.level);
     if (may_rise) {
         buf_printf(&s->what, "; all nodes support %d", lowest);
-        status_advise(s, advice_text(ADVICE_UPGRADE));
+        status_advise(s, advice_of(ADVICE_UPGRADE, &s->ctl->admin.arena));
     }
-    status_put(s, "level", may_rise ? STATUS_NOTE : STATUS_OK, may_rise);
+    status_put(s, HEALTH_LEVEL_LOW, may_rise, may_rise);
 }

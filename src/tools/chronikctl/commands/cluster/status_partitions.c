@@ -112,7 +112,9 @@ void status_check_leaders(struct status *s)
     } else if (!is_past) {
         status_name_awaited(s, &leaderless);
     }
-    status_put(s, "offline", status_state_of(names.n > 0, is_past), (int64_t)names.n);
+    bool is_bad = names.n > 0;
+    status_put(s, is_bad ? HEALTH_NO_LEADER : HEALTH_LEADERS_UNKNOWN, is_bad || is_past,
+               (int64_t)names.n);
 }
 
 /* Adds the finding for the plan lower-min-isr. A change of the setting clears the eligible
@@ -163,7 +165,7 @@ void status_check_min_isr(struct status *s)
             }
         }
         if (n_before == 0 && names.n > 0) {
-            status_find(s, PROBLEM_UNDER_REPLICATED, -1)->advice = text_of("");
+            status_find(s, PROBLEM_UNDER_REPLICATED, -1)->advice = REMEDY_EMPTY;
         }
         if (names.n > n_before) {
             status_find_lower_min_isr(s, topic, settings[i]);
@@ -173,7 +175,7 @@ void status_check_min_isr(struct status *s)
     if (names.n == 0) {
         buf_printf(&s->what, "no partition");
     }
-    status_put(s, "under-min-isr", names.n > 0 ? STATUS_BAD : STATUS_OK, (int64_t)names.n);
+    status_put(s, HEALTH_UNDER_MIN_ISR, names.n > 0, (int64_t)names.n);
 }
 
 /* Returns true if every node that is active, or may become active, has a replica already. */
@@ -234,7 +236,7 @@ void status_check_replicas(struct status *s)
         n_remaining += !node->is_removed;
         if (node->lacks > 0) {
             struct finding *f = status_find(s, PROBLEM_UNDER_REPLICATED, node->id);
-            f->advice = text_of("");
+            f->advice = REMEDY_EMPTY;
             buf_printf(&s->what, "%s%d replica%s on node %d, which ", n > 0 ? "; " : "",
                        node->lacks, node->lacks == 1 ? "" : "s", node->id);
             if (node->is_offline) {
@@ -253,7 +255,7 @@ void status_check_replicas(struct status *s)
                 buf_printf(&s->what, "waits for a leader");
             } else {
                 buf_printf(&s->what, "is catching up");
-                f->advice = TEXT_NULL;
+                f->advice.text = TEXT_NULL;
             }
             if (!node->is_offline && node->behind > 0) {
                 buf_printf(&s->what, ": lag %lld", (long long)node->behind);
@@ -267,11 +269,13 @@ void status_check_replicas(struct status *s)
     }
     if (needs_node) {
         /* Other checks give a cluster of two nodes this advice too, which is then printed once. */
-        status_find(s, PROBLEM_TOO_FEW_NODES, -1)->advice =
-            n_remaining == 2 ? ADVISE(ADVICE_ADD_NODES, &s->ctl->admin.arena, .end = 3) : TEXT_NULL;
+        struct finding *f = status_find(s, PROBLEM_TOO_FEW_NODES, -1);
+        if (n_remaining == 2) {
+            f->advice = ADVISE(ADVICE_ADD_NODES, &s->ctl->admin.arena, .end = 3);
+        }
         buf_printf(&s->what, "; no other node can take them");
     }
-    status_put(s, "under-replicated", n > 0 ? STATUS_BAD : STATUS_OK, n);
+    status_put(s, HEALTH_UNDER_REPLICATED, n > 0, n);
 }
 
 void status_check_moves(struct status *s)
@@ -285,7 +289,7 @@ void status_check_moves(struct status *s)
     }
     buf_printf(&s->what, n > 0 ? "%lld partition%s: chronikctl partition list" : "no partition",
                (long long)n, n == 1 ? "" : "s");
-    status_put(s, "reassigning", n > 0 ? STATUS_NOTE : STATUS_OK, n);
+    status_put(s, HEALTH_REASSIGNING, n > 0, n);
 }
 
 /* Compares preferred leaders, since others return to their nodes by themselves. A node without any
@@ -314,12 +318,12 @@ void status_check_balance(struct status *s)
         buf_printf(&s->what, "%d partition%s no replica in a leader rack, for example in topic %s",
                    counts.n_outside, counts.n_outside == 1 ? " has" : "s have",
                    counts.outside->name);
-        status_advise(s, advice_text(ADVICE_CORRECT_RACKS));
-        status_put(s, "balance", STATUS_NOTE, counts.n_outside);
+        status_advise(s, advice_of(ADVICE_CORRECT_RACKS, &s->ctl->admin.arena));
+        status_put(s, HEALTH_UNBALANCED, true, counts.n_outside);
     } else if (most != least) {
         buf_printf(&s->what, "node %d is the preferred leader of %d partitions, node %d of %d",
                    nodes[most].id, n[most], nodes[least].id, n[least]);
-        status_advise(s, advice_text(ADVICE_BALANCE));
-        status_put(s, "balance", STATUS_NOTE, n[most] - n[least]);
+        status_advise(s, advice_of(ADVICE_BALANCE, &s->ctl->admin.arena));
+        status_put(s, HEALTH_UNBALANCED, true, n[most] - n[least]);
     }
 }

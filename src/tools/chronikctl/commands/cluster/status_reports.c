@@ -1,6 +1,8 @@
 /* The checks of chronikctl status that the nodes make themselves, and report in DescribeHealth. */
 #include "status.h"
 
+#include "tools/admin/older_nodes.h"
+
 #include <chronik/meta/acl.h>
 #include <errno.h>
 
@@ -56,7 +58,7 @@ static void status_put_load(struct status *s)
     if (s->view.n_nodes > 1) {
         buf_printf(&s->what, " (node %d, the busiest)", at);
     }
-    status_put(s, "load", STATUS_OK, 0);
+    status_put_row(s, "load", SEVERITY_OK, 0);
 }
 
 /* Returns true if a list whose items are separated by "; " has this item. */
@@ -87,7 +89,7 @@ static void status_find_reported(struct status *s, int32_t node,
         f->message = w->message;
     }
     if (s->findings.n > from) {
-        findings_take_remedy(s->ctl, &s->findings, from, w->remedy);
+        findings_take_remedy(&s->findings, from, w);
     }
 }
 
@@ -97,10 +99,11 @@ static int64_t status_add_warnings(struct status *s, struct text check, bool fau
 {
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         for (int32_t k = 0; k < s->reports[i].n_warnings; k++) {
-            const struct describe_health_response_warning *w = &s->reports[i].warnings[k];
+            struct describe_health_response_warning *w = &s->reports[i].warnings[k];
             if (!text_equal(w->check, check) || w->is_fault != faults) {
                 continue;
             }
+            older_nodes_complete(w, &s->ctl->admin.arena);
             status_find_reported(s, s->view.nodes[i].id, w);
             if (n++ > STATUS_NAMED_MAX) {
                 continue;
@@ -111,7 +114,7 @@ static int64_t status_add_warnings(struct status *s, struct text check, bool fau
                 buf_printf(&s->what, "%s%.*s", n > 1 ? "; " : "", TEXT_ARG(w->message));
             }
             if (n <= STATUS_NAMED_MAX && w->n_facts == 0 && !w->is_fault) {
-                status_advise(s, w->remedy);
+                status_advise(s, (struct remedy){ .text = w->remedy, .commands = w->commands });
             }
         }
     }
@@ -132,8 +135,9 @@ static void status_put_reported(struct status *s, struct text check, struct text
     if (n == 0 && text_is(check, "log-directories")) {
         status_count_directories(s);
     }
-    status_put(s, arena_printf(&s->ctl->admin.arena, "%.*s", TEXT_ARG(check)).data,
-               status_state_of(n_faults > 0, n > 0), n);
+    enum health_severity severity = n_faults > 0 ? SEVERITY_FAULT : SEVERITY_NOTE;
+    status_put_row(s, arena_printf(&s->ctl->admin.arena, "%.*s", TEXT_ARG(check)).data,
+                   n > 0 ? severity : SEVERITY_OK, n);
 }
 
 /* Returns why the call has brought no report of a node that serves, or NULL. */
@@ -157,8 +161,8 @@ static const char *status_report_failure(struct ctl *ctl, const struct client_ca
 static struct text status_start_awaits(const struct node_view *node,
                                        const struct describe_health_response *report)
 {
-    if (text_starts_with(report->waiting_for, "its admission") ||
-        text_starts_with(report->waiting_for, "the end of")) {
+    enum node_wait wait = older_nodes_wait(report);
+    if (wait == NODE_WAIT_ADMISSION || wait == NODE_WAIT_EMPTY || wait == NODE_WAIT_SHUTDOWN) {
         return TEXT_NULL;
     }
     bool is_returning = node->is_offline && report->waiting_for.len == 0;
@@ -279,15 +283,15 @@ void status_check_reports(struct status *s)
         }
     }
     if (n_missing > 0) {
-        status_put(s, "reports", STATUS_BAD, n_missing);
+        status_put(s, HEALTH_REPORT_MISSING, true, n_missing);
     } else if (n_denied > 0 && s->is_silent) {
         ctl_fail(s->ctl, CTL_DENIED,
                  "disks, logs and the bucket were not examined: that needs the Describe permission "
                  "on the cluster");
     } else if (n_denied > 0) {
         buf_printf(&s->what, "disks, logs and voters were not checked");
-        status_advise(s, advice_text(ADVICE_ASK_WITH_RIGHTS));
-        status_put(s, "reports", STATUS_NOTE, n_denied);
+        status_advise(s, advice_of(ADVICE_ASK_WITH_RIGHTS, &s->ctl->admin.arena));
+        status_put(s, HEALTH_REPORT_DENIED, true, n_denied);
     }
 }
 

@@ -3,14 +3,6 @@
 
 #include "tools/shell/units.h"
 
-enum status_state status_state_of(bool is_bad, bool is_noted)
-{
-    if (is_bad) {
-        return STATUS_BAD;
-    }
-    return is_noted ? STATUS_NOTE : STATUS_OK;
-}
-
 /* Returns true if the row of a check is shown although all is well. */
 static bool status_always_shows(const struct ctl *ctl, const char *check)
 {
@@ -41,32 +33,34 @@ bool status_add_once(struct status *s, struct buf *list, struct text item)
     return true;
 }
 
-void status_advise(struct status *s, struct text advice)
+void status_advise(struct status *s, struct remedy advice)
 {
-    buf_printf(&s->next, "%.*s\n", TEXT_ARG(advice));
+    s->next = findings_grow(s->ctl, s->next, s->n_next, sizeof advice);
+    s->next[s->n_next++] = advice;
 }
 
 /* Returns the advice of the current check. The list below the table gets each piece only once. */
-static struct text status_take_advice(struct status *s)
+static struct remedy status_take_advice(struct status *s)
 {
     struct arena *arena = &s->ctl->admin.arena;
     size_t width = s->ctl->output.width > 0 ? s->ctl->output.width : SIZE_MAX;
     struct buf pieces = { 0 };
-    struct text all = TEXT_NULL, next = text_part((char *)s->next.data, s->next.len);
+    struct remedy all = { .text = TEXT_NULL };
     findings_advise(s->ctl, &s->findings, s->n_put);
-    for (size_t i = s->n_put, n = 0; (i < s->findings.n || next.len > 0) && n < STATUS_NAMED_MAX;
-         i++) {
-        struct text piece = i < s->findings.n ? s->findings.items[i].advice : text_cut(&next, '\n');
-        bool is_repeated =
-            i > s->n_put && i < s->findings.n && piece.data == s->findings.items[i - 1].advice.data;
+    for (size_t i = s->n_put, n = 0; i < s->findings.n + s->n_next && n < STATUS_NAMED_MAX; i++) {
+        struct remedy advice =
+            i < s->findings.n ? s->findings.items[i].advice : s->next[i - s->findings.n];
+        struct text piece = advice.text;
+        bool is_repeated = i > s->n_put && i < s->findings.n &&
+                           piece.data == s->findings.items[i - 1].advice.text.data;
         if (piece.len == 0 || is_repeated || !status_add_once(s, &pieces, piece)) {
             continue;
         }
         char *shown = arena_dup(arena, piece.data, piece.len);
         text_hide_controls(shown, piece.len, "");
         piece.data = shown;
-        all = arena_printf(arena, "%s%s%.*s", n > 0 ? all.data : "", n > 0 ? "; " : "",
-                           TEXT_ARG(piece));
+        advice.text = piece;
+        all = remedy_join(all, "; ", advice, arena);
         n++;
         if (status_add_once(s, &s->advised, piece)) {
             buf_printf(&s->remedies, "  - ");
@@ -77,36 +71,43 @@ static struct text status_take_advice(struct status *s)
     return all;
 }
 
-void status_put(struct status *s, const char *check, enum status_state state, int64_t n)
+void status_put_row(struct status *s, const char *check, enum health_severity severity, int64_t n)
 {
     static const char *const STATES[] = { "ok", "note", "bad" };
-    struct text next = status_take_advice(s);
+    struct remedy next = status_take_advice(s);
     struct output *output = &s->ctl->output;
     struct text what =
         arena_text(&s->ctl->admin.arena, text_part((char *)s->what.data, s->what.len));
-    check(state != STATUS_BAD || s->findings.n > s->n_put);
+    check(severity != SEVERITY_FAULT || s->findings.n > s->n_put);
     for (size_t i = s->n_put; i < s->findings.n; i++) {
         struct finding *f = &s->findings.items[i];
         if (f->message.data == NULL) {
             f->message = what;
-            f->is_fault = state == STATUS_BAD;
+            f->is_fault = severity == SEVERITY_FAULT;
         }
     }
-    if (!s->is_silent && (state != STATUS_OK || status_always_shows(s->ctl, check))) {
+    if (!s->is_silent && (severity != SEVERITY_OK || status_always_shows(s->ctl, check))) {
         output_text(output, text_of(check));
-        output_text(output, text_of(STATES[state]));
+        output_text(output, text_of(STATES[severity]));
         output_text(output, what);
         output_number(output, n);
-        output_text(output, next);
+        output_text(output, next.text);
         output_text(output, findings_ids(s->ctl, &s->findings, s->n_put));
+        output_text(output, next.commands);
     }
     s->n_put = s->findings.n;
-    if (state == STATUS_BAD && !s->is_bad && s->fault != NULL) {
+    if (severity == SEVERITY_FAULT && !s->is_bad && s->fault != NULL) {
         buf_printf(s->fault, "%s: %.*s", check, (int)s->what.len, (char *)s->what.data);
     }
-    s->is_bad = s->is_bad || state == STATUS_BAD;
+    s->is_bad = s->is_bad || severity == SEVERITY_FAULT;
     buf_clear(&s->what);
-    buf_clear(&s->next);
+    s->n_next = 0;
+}
+
+void status_put(struct status *s, enum health_condition condition, bool holds, int64_t n)
+{
+    const struct health_condition_info *info = &health_conditions[condition];
+    status_put_row(s, info->check, holds ? info->severity : SEVERITY_OK, n);
 }
 
 void status_put_remedies(struct status *s)

@@ -87,7 +87,7 @@ void run_upgrade(struct ctl *ctl)
         ctl_fail(ctl, CTL_FAILED, "level %d was not raised to %d: some nodes do not support it",
                  view.level, highest);
     } else if (ready > view.level) {
-        ctl_note(ctl, "Raise it with chronikctl upgrade --yes. No node can go back to an older "
-                      "release afterwards.");
+        ctl_note(ctl, "Raise it with %s. No node can go back to an older release afterwards.",
+                 ctl_offer(ctl, "`chronikctl upgrade --yes`", .node = -1));
     }
 }

@@ -295,7 +295,8 @@ static void progress_note_hidden(const struct copy_progress *progress)
     struct rights needed = { .n = 0 };
     rights_add(admin, &needed, ACL_GROUP, text_of(progress->hidden_group), ACL_READ);
     rights_ask(admin, &needed);
-    struct text remedy = right_remedy(&admin->arena, admin_user(admin), needed.items);
+    struct text remedy =
+        admin_offer(admin, right_remedy(&admin->arena, admin_user(admin), needed.items));
     ctl_note(ctl,
              "If another user has begun this copy, --force would write its records twice. To "
              "continue that copy, %.*s",

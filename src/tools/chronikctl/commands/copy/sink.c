@@ -283,16 +283,19 @@ static bool sink_admit_expired(struct copy_sink *sink, const struct sink_record 
         ctl_note(
             ctl,
             "warning: records are older than the retention.ms of %s, and may be deleted within "
-            "minutes. To keep them: chronikctl topic alter %s retention.ms=-1",
-            target->name, target->name);
+            "minutes. To keep them: %s",
+            target->name,
+            ctl_offer(ctl, "`chronikctl topic alter {topics} retention.ms=-1`",
+                      .topic = text_of(target->name)));
         return true;
     }
     ctl_fail(ctl, CTL_FAILED,
              "the record at %s %lld is older than the retention.ms of %s, and would soon be "
-             "deleted. To accept that, add retention.ms=%lld. To keep such records, first run: "
-             "chronikctl topic alter %s retention.ms=-1",
+             "deleted. To accept that, add retention.ms=%lld. To keep such records, first run: %s",
              sink->origin_unit, (long long)record->origin, target->name,
-             (long long)target->retention_ms, target->name);
+             (long long)target->retention_ms,
+             ctl_offer(ctl, "`chronikctl topic alter {topics} retention.ms=-1`",
+                       .topic = text_of(target->name)));
     return false;
 }
 

@@ -232,8 +232,10 @@ static bool target_check_partitions(const struct copy_target *target, int32_t n)
     if (n < needed) {
         ctl_fail(ctl, CTL_FAILED,
                  "the partition count of %s is %d, but the source needs %d: name a new topic, or "
-                 "add partitions: chronikctl topic alter %s --partitions %d",
-                 target->name, n, needed, target->name, needed);
+                 "add partitions: %s",
+                 target->name, n, needed,
+                 ctl_offer(ctl, "`chronikctl topic alter {topics} --partitions {end}`",
+                           .topic = text_of(target->name), .end = needed));
         return false;
     }
     if (n == needed || target->layout.is_inferred) {
@@ -386,10 +388,11 @@ bool target_read_settings(struct copy_target *target)
              ((earlier >> i & 1) && text_is(own.value, neutral)))) {
             target->suspended |= 1u << i;
         } else if (text_is(own.value, "LogAppendTime")) {
+            struct text setting = arena_printf(&target->ctl->admin.arena, "%s=%s", name, neutral);
             ctl_fail(target->ctl, CTL_FAILED,
-                     "%s would replace the records' timestamps. First run: chronikctl topic alter "
-                     "%s %s=%s",
-                     target->name, target->name, name, neutral);
+                     "%s would replace the records' timestamps. First run: %s", target->name,
+                     ctl_offer(target->ctl, "`chronikctl topic alter {topics} {value}`",
+                               .topic = text_of(target->name), .value = setting));
             return false;
         }
     }

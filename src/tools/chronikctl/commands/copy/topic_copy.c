@@ -260,6 +260,7 @@ static void topic_merge(struct ctl *ctl, struct topic_copy *copy, uint64_t sourc
     if (ctl->shell.code == CTL_OK) {
         ctl->shell.code = local.shell.code;
     }
+    buf_put(&ctl->admin.offered, local.admin.offered.data, local.admin.offered.len);
     mirror_source_close(&local);
 }
 
@@ -327,6 +328,8 @@ void run_topic_copy(struct ctl *ctl)
     if (source != NULL && ctl->shell.code == CTL_OK) {
         ctl->shell.code = source->shell.code;
     }
+    /* Only remedies for this cluster are offered, since a command does not name its cluster. */
+    buf_put(&ctl->admin.offered, local.admin.offered.data, local.admin.offered.len);
     mirror_source_close(source);
 }
 

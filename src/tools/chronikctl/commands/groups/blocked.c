@@ -20,13 +20,7 @@ struct text blocked_cause(struct ctl *ctl, const struct blocker *blocker)
     return cause;
 }
 
-struct text blocked_advice(struct ctl *ctl, const struct blocker *blocker)
+struct remedy blocked_advice(struct ctl *ctl, const struct blocker *blocker)
 {
-    struct buf id = { 0 };
-    buf_printf(&id, "%s", text_starts_with(blocker->transactional_id, "-") ? "-- " : "");
-    text_put_shell(blocker->transactional_id, &id);
-    struct text advice = ADVISE(ADVICE_END_TRANSACTION, &ctl->admin.arena,
-                                .value = text_part((char *)id.data, id.len));
-    buf_release(&id);
-    return advice;
+    return ADVISE(ADVICE_END_TRANSACTION, &ctl->admin.arena, .value = blocker->transactional_id);
 }

@@ -7,6 +7,6 @@
 
 /* Both return terminated texts in the admin arena. */
 struct text blocked_cause(struct ctl *ctl, const struct blocker *blocker);
-struct text blocked_advice(struct ctl *ctl, const struct blocker *blocker);
+struct remedy blocked_advice(struct ctl *ctl, const struct blocker *blocker);
 
 #endif

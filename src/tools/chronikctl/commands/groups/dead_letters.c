@@ -16,6 +16,7 @@
 #include "tools/admin/seek.h"
 #include "tools/chronikctl/commands/settings.h"
 
+#include <chronik/base/problem.h>
 #include <chronik/meta/replay.h>
 #include <errno.h>
 
@@ -175,12 +176,10 @@ static bool dlq_open(struct dlq *q, struct ctl *ctl, bool transfers)
     }
     q->topic = topics_find(&q->topics, name);
     if (q->topic == NULL) {
-        ctl_refused(
-            ctl, "topic", name, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-            arena_printf(&ctl->admin.arena,
-                         "the dead-letter queue does not exist; create it: chronikctl topic "
-                         "create %.*s errors.deadletterqueue.group.enable=true",
-                         TEXT_ARG(name)));
+        struct remedy advice = ADVISE(ADVICE_CREATE_QUEUE, &ctl->admin.arena, .topic = name);
+        ctl_refused(ctl, "topic", name, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                    arena_printf(&ctl->admin.arena, "the dead-letter queue does not exist; %s",
+                                 admin_offer(&ctl->admin, advice).data));
         return false;
     }
     topics_measure(&ctl->admin, &(struct topics){ q->topics.metadata, q->topic, 1 });

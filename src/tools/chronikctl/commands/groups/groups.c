@@ -119,7 +119,7 @@ static void groups_warn_of_blockers(struct ctl *ctl, const struct topics *topics
     struct blockers found = blockers_find(&ctl->admin, topics, groups);
     for (size_t i = 0; i < found.n; i++) {
         ctl_note(ctl, "warning: %s; %s", blocked_cause(ctl, &found.items[i]).data,
-                 blocked_advice(ctl, &found.items[i]).data);
+                 blocked_advice(ctl, &found.items[i]).text.data);
     }
 }
 

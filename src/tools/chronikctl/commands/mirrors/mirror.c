@@ -106,8 +106,9 @@ struct names mirror_operands(const struct ctl *ctl)
 bool mirror_check_running(const struct mirror_view *view)
 {
     if (view->mirror->is_paused) {
-        ctl_fail(view->ctl, CTL_FAILED, "the mirror is paused: chronikctl mirror resume %s",
-                 view->name);
+        ctl_fail(view->ctl, CTL_FAILED, "the mirror is paused: %s",
+                 ctl_offer(view->ctl, "`chronikctl mirror resume {value}`",
+                           .value = text_of(view->name)));
     }
     return !view->mirror->is_paused;
 }
@@ -117,10 +118,10 @@ void mirror_fail_topic(const struct mirror_view *view,
 {
     const struct problem_subject subject = { .topic = topic->name, .value = text_of(view->name) };
     bool is_failback = admin_mirror_progress(topic).n_in[MIRROR_STAGE_WAITING] > 0;
-    struct text advice = problem_advice(mirror_fault_problem(fault, is_failback), &subject, 1, true,
-                                        &view->ctl->admin.arena);
-    ctl_fail(view->ctl, CTL_FAILED, "%.*s: %s; %.*s", TEXT_ARG(topic->name),
-             mirror_fault_text(fault), TEXT_ARG(advice));
+    struct remedy advice = problem_advice(mirror_fault_problem(fault, is_failback), &subject, 1,
+                                          true, &view->ctl->admin.arena);
+    ctl_fail(view->ctl, CTL_FAILED, "%.*s: %s; %s", TEXT_ARG(topic->name), mirror_fault_text(fault),
+             admin_offer(&view->ctl->admin, advice).data);
 }
 
 bool mirror_open_named(struct ctl *ctl, struct mirror_view *view)

@@ -41,7 +41,8 @@ static bool mirror_group_reads(const struct describe_mirrors_response_group *gro
 /* Explains an offset above the end of the copy. Returns true if waiting does not help. A slow or
  * throttled copy knows only an old end offset of the source. */
 static bool advise_group_lag(const struct mirror_view *view,
-                             const struct describe_mirrors_response_group *group, struct buf *out)
+                             const struct describe_mirrors_response_group *group, struct buf *out,
+                             struct remedy *command)
 {
     const struct describe_mirrors_response all = { .topics = view->topics,
                                                    .n_topics = (int32_t)view->n_topics };
@@ -57,8 +58,9 @@ static bool advise_group_lag(const struct mirror_view *view,
     if (runs && fault != MIRROR_FAULT_NONE) {
         buf_printf(out, "%s: see chronikctl mirror status", mirror_fault_text(fault));
     } else if (topic->state == MIRROR_PAUSED) {
-        buf_printf(out, "the topic is paused below offset %lld: chronikctl mirror resume %s %.*s",
-                   offset, view->name, TEXT_ARG(topic->name));
+        buf_printf(out, "the topic is paused below offset %lld", offset);
+        *command = ADVISE(ADVICE_RESUME_TOPIC, &view->ctl->admin.arena,
+                          .value = text_of(view->name), .topic = topic->name);
     } else if (runs && p->source_end >= 0 && p->source_end < offset &&
                p->high_watermark >= p->source_end && p->silent_ms < GROUPS_GRACE_MS) {
         buf_printf(out,
@@ -85,7 +87,7 @@ static bool mirror_setting_matches(const struct describe_mirrors_response_mirror
 /* Explains an offset that another mirror has to copy. Returns true if waiting does not help. */
 static bool advise_other_mirror(const struct mirror_view *view,
                                 const struct describe_mirrors_response_group *group,
-                                struct buf *out)
+                                struct buf *out, struct remedy *command)
 {
     struct describe_mirrors_response_topic *topic = admin_mirrored_topic(view->all, group->topic);
     for (int32_t i = 0; topic != NULL && i < view->all->n_mirrors; i++) {
@@ -96,7 +98,8 @@ static bool advise_other_mirror(const struct mirror_view *view,
         const char *name =
             arena_printf(&view->ctl->admin.arena, "%.*s", TEXT_ARG(other->name)).data;
         if (other->is_paused) {
-            buf_printf(out, "the topic's mirror is paused: chronikctl mirror resume %s", name);
+            buf_printf(out, "the topic's mirror is paused");
+            *command = ADVISE(ADVICE_RESUME_MIRROR, &view->ctl->admin.arena, .value = other->name);
             return true;
         }
         if (!mirror_setting_matches(other, MIRROR_GROUPS_INCLUDE, group->name) ||
@@ -109,17 +112,20 @@ static bool advise_other_mirror(const struct mirror_view *view,
         }
         if (group->partition >= 0 && group->partition < topic->n_partitions &&
             topic->partitions[group->partition].high_watermark < group->offset) {
-            const struct mirror_view lagging = { .name = name, .topics = topic, .n_topics = 1 };
-            return advise_group_lag(&lagging, group, out);
+            const struct mirror_view lagging = {
+                .ctl = view->ctl, .name = name, .topics = topic, .n_topics = 1
+            };
+            return advise_group_lag(&lagging, group, out, command);
         }
     }
     buf_printf(out, "wait for the other mirror, which has this topic");
     return false;
 }
 
-/* Appends the cause and the next step. Returns true if waiting does not help. */
+/* Appends the cause, and may set a command. Returns true if waiting does not help. */
 static bool advise_group_cause(const struct mirror_view *view,
-                               const struct describe_mirrors_response_group *group, struct buf *out)
+                               const struct describe_mirrors_response_group *group, struct buf *out,
+                               struct remedy *command)
 {
     if (group->topic.len > 0 && group->partition >= 0) {
         buf_printf(out, "%.*s-%d: ", TEXT_ARG(group->topic), group->partition);
@@ -129,7 +135,7 @@ static bool advise_group_cause(const struct mirror_view *view,
         buf_printf(out, "wait until its offsets have not changed for a few seconds");
         return false;
     case MIRROR_CAUSE_OTHER_MIRROR:
-        return advise_other_mirror(view, group, out);
+        return advise_other_mirror(view, group, out, command);
     case GROUP_CAUSE_BELOW_START:
         buf_printf(out,
                    "its offset %lld is below the log start offset here: let the group catch up at "
@@ -141,7 +147,7 @@ static bool advise_group_cause(const struct mirror_view *view,
                         "unavailable, or you lack Describe on the group or its topics");
         return false;
     case MIRROR_CAUSE_LAG:
-        return advise_group_lag(view, group, out);
+        return advise_group_lag(view, group, out, command);
     case MIRROR_CAUSE_SOURCE_ERROR:
     case MIRROR_CAUSE_COMMIT_ERROR:
         buf_printf(out, "its offsets cannot be %s: %s",
@@ -165,15 +171,14 @@ static bool advise_group_cause(const struct mirror_view *view,
         buf_printf(out, "a newer chronikctl shows the cause");
         return false;
     }
-    buf_printf(out, ": chronikctl group forget ");
-    text_put_shell(group->name, out);
-    buf_printf(out, " --topic %.*s", TEXT_ARG(group->topic));
+    *command = REMEDY("`chronikctl group forget {glob} --topic {path}`", &view->ctl->admin.arena,
+                      .value = group->name, .path = group->topic);
     return true;
 }
 
 struct group_advice {
     const char *state;
-    struct text next;
+    struct remedy next;
     bool is_blocked;
 };
 
@@ -183,25 +188,27 @@ static struct group_advice advise_group(const struct mirror_view *view,
     uint8_t state = (uint8_t)group->state;
     state = state < countof(MIRROR_GROUP_WORDS) ? state : MIRROR_GROUP_AHEAD;
     struct group_advice advice = { .state = MIRROR_GROUP_WORDS[state].state,
-                                   .next = text_of(MIRROR_GROUP_WORDS[state].next) };
+                                   .next.text = text_of(MIRROR_GROUP_WORDS[state].next) };
     struct buf next = { 0 };
     if (state == MIRROR_GROUP_READY && view->mirror->is_paused) {
         advice.state = "blocked";
-        advice.next = arena_printf(&view->ctl->admin.arena,
-                                   "the mirror is paused: chronikctl mirror resume %s", view->name);
+        advice.next = REMEDY("the mirror is paused: `chronikctl mirror resume {value}`",
+                             &view->ctl->admin.arena, .value = text_of(view->name));
     }
     if (group->cause == MIRROR_CAUSE_NONE ||
         (state == MIRROR_GROUP_ACTIVE && group->cause == MIRROR_CAUSE_LAG)) {
         return advice;
     }
     if (state != MIRROR_GROUP_AHEAD) {
-        buf_printf(&next, "%s; ", advice.next.data);
+        buf_printf(&next, "%s; ", advice.next.text.data);
     }
-    if (advise_group_cause(view, group, &next) && state == MIRROR_GROUP_AHEAD) {
+    struct remedy command = REMEDY_EMPTY;
+    if (advise_group_cause(view, group, &next, &command) && state == MIRROR_GROUP_AHEAD) {
         advice.state = "blocked";
         advice.is_blocked = true;
     }
-    advice.next = arena_text(&view->ctl->admin.arena, text_part((char *)next.data, next.len));
+    advice.next.text = arena_text(&view->ctl->admin.arena, text_part((char *)next.data, next.len));
+    advice.next = remedy_join(advice.next, ": ", command, &view->ctl->admin.arena);
     buf_release(&next);
     return advice;
 }
@@ -296,7 +303,7 @@ static const char *mirror_groups_awaited(const struct mirror_view *view, int64_t
         if (awaited == NULL && (!is_settled || !is_fresh)) {
             awaited =
                 arena_printf(&view->ctl->admin.arena, "the group %.*s: %.*s", TEXT_ARG(group->name),
-                             TEXT_ARG(is_settled ? text_of("its last offsets") : advice.next))
+                             TEXT_ARG(is_settled ? text_of("its last offsets") : advice.next.text))
                     .data;
         }
         n_named++;
@@ -451,7 +458,8 @@ void run_mirror_groups(struct ctl *ctl)
             output_text(&ctl->output, text_of(advice.state));
             output_number(&ctl->output, groups[i].n_topics);
             output_number(&ctl->output, groups[i].synced_ms);
-            output_text(&ctl->output, advice.next);
+            output_text(&ctl->output, advice.next.text);
+            output_text(&ctl->output, advice.next.commands);
             if (!mirror_group_may_move(&groups[i]) && args_has(&ctl->args, FLAG_WAIT)) {
                 ctl_fail(ctl, CTL_CHECK_FAILED, "the group %.*s cannot move",
                          TEXT_ARG(groups[i].name));

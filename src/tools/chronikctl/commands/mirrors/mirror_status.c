@@ -79,48 +79,36 @@ static enum problem advise_problem(const struct mirror_view *view,
     return PROBLEM_NONE;
 }
 
-/* Appends the next step of a topic that has no problem. */
-static void advise_step(const struct mirror_view *view,
-                        const struct describe_mirrors_response_topic *topic,
-                        const struct mirror_progress *progress, struct buf *out)
-{
-    const struct problem_subject subject = { .topic = topic->name, .value = text_of(view->name) };
-    struct arena *arena = &view->ctl->admin.arena;
-    if (topic->state == MIRROR_STOPPED) {
-        buf_printf(out, "none: it takes writes here");
-    } else if (topic->state == MIRROR_STOPPING) {
-        buf_printf(out, "wait for its leaders and in-sync replicas; chronikctl status names any "
-                        "that are missing");
-    } else if (topic->state == MIRROR_PAUSED) {
-        enum advice advice = view->mirror->is_paused ? ADVICE_RESUME_MIRROR : ADVICE_RESUME_TOPIC;
-        buf_printf(out, "%s", advice_for(advice, &subject, 1, arena).data);
-    } else if (progress->lag < 0 || progress->silent_ms > MIRROR_CLOSE_MS) {
-        buf_printf(out, "wait for the source");
-    } else if (progress->behind_ms > MIRROR_CLOSE_MS) {
-        buf_printf(out, "wait until it has caught up");
-    } else {
-        buf_printf(out, "%s", advice_for(ADVICE_PROMOTE, &subject, 1, arena).data);
-    }
-}
-
-/* Appends the next step, and returns the topic's problem or PROBLEM_NONE. */
-static enum problem advise_topic(const struct mirror_view *view,
+/* Returns the next step of a topic, whose problem may be PROBLEM_NONE. */
+static struct remedy advise_step(const struct mirror_view *view,
                                  const struct describe_mirrors_response_topic *topic,
-                                 const struct mirror_progress *progress, struct buf *out)
+                                 const struct mirror_progress *progress, enum problem problem)
 {
     const struct problem_subject subject = { .node = -1,
                                              .topic = topic->name,
                                              .value = text_of(view->name) };
-    enum problem problem = advise_problem(view, topic, progress, out);
-    if (problem == PROBLEM_NONE) {
-        advise_step(view, topic, progress, out);
-        return problem;
+    struct arena *arena = &view->ctl->admin.arena;
+    const char *step;
+    if (problem != PROBLEM_NONE) {
+        bool with_last_resort = problem != PROBLEM_MIRROR_STALLED || view->mirror->problem.len > 0;
+        return problem_advice(problem, &subject, 1, with_last_resort, arena);
     }
-    bool with_last_resort = problem != PROBLEM_MIRROR_STALLED || view->mirror->problem.len > 0;
-    struct text advice =
-        problem_advice(problem, &subject, 1, with_last_resort, &view->ctl->admin.arena);
-    buf_printf(out, "; %.*s", TEXT_ARG(advice));
-    return problem;
+    if (topic->state == MIRROR_STOPPED) {
+        step = "none: it takes writes here";
+    } else if (topic->state == MIRROR_STOPPING) {
+        step = "wait for its leaders and in-sync replicas; chronikctl status names any that are "
+               "missing";
+    } else if (topic->state == MIRROR_PAUSED) {
+        enum advice advice = view->mirror->is_paused ? ADVICE_RESUME_MIRROR : ADVICE_RESUME_TOPIC;
+        return advice_for(advice, &subject, 1, arena);
+    } else if (progress->lag < 0 || progress->silent_ms > MIRROR_CLOSE_MS) {
+        step = "wait for the source";
+    } else if (progress->behind_ms > MIRROR_CLOSE_MS) {
+        step = "wait until it has caught up";
+    } else {
+        return advice_for(ADVICE_PROMOTE, &subject, 1, arena);
+    }
+    return (struct remedy){ .text = text_of(step) };
 }
 
 static const char *mirror_topic_state(const struct describe_mirrors_response_topic *topic,
@@ -152,7 +140,9 @@ bool mirror_put_topics(const struct mirror_view *view)
                 -1; /* the last figures are from before the outage */
         }
         buf_clear(&next);
-        enum problem problem = advise_topic(view, topic, &progress, &next);
+        enum problem problem = advise_problem(view, topic, &progress, &next);
+        struct remedy step = advise_step(view, topic, &progress, problem);
+        buf_printf(&next, "%s%s", next.len > 0 ? "; " : "", step.text.data);
         output_text(output, topic->name);
         output_text(output, text_of(mirror_topic_state(topic, &progress, problem)));
         output_number(output, progress.lag);
@@ -165,6 +155,7 @@ bool mirror_put_topics(const struct mirror_view *view)
         output_text(output, text_part((char *)next.data, next.len));
         output_text(output,
                     problem != PROBLEM_NONE ? text_of(problem_info(problem)->id) : TEXT_NULL);
+        output_text(output, step.commands);
         is_well &= progress.fault == MIRROR_FAULT_NONE && progress.late == 0 &&
                    !progress.is_rewound && !progress.is_stale && !progress.is_blocked;
         if (progress.skipped > 0) {
@@ -234,9 +225,9 @@ static bool mirror_await_copy(struct mirror_view *view)
                 return true;
             }
             if (state == MIRROR_PAUSED) {
-                ctl_fail(view->ctl, CTL_FAILED,
-                         "a topic is paused: chronikctl mirror resume %s %.*s", view->name,
-                         TEXT_ARG(view->topics[i].name));
+                ctl_fail(view->ctl, CTL_FAILED, "a topic is paused: %s",
+                         ctl_offer(view->ctl, "`chronikctl mirror resume {value} {topics}`",
+                                   .value = text_of(view->name), .topic = view->topics[i].name));
                 return false;
             }
             if (state == MIRROR_ACTIVE || state == MIRROR_DRAINING) {

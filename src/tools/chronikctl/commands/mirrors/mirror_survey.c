@@ -216,8 +216,10 @@ static void survey_put_topic(struct mirror_survey *s, const struct topic *topic,
         ctl_note(
             s->ctl,
             "%s is tiered at the source, and the records in its bucket are copied to the disks "
-            "here. To tier it here too: chronikctl topic alter %s remote.storage.enable=true",
-            topic->name, topic->name);
+            "here. To tier it here too: %s",
+            topic->name,
+            ctl_offer(s->ctl, "`chronikctl topic alter {topics} remote.storage.enable=true`",
+                      .topic = text_of(topic->name)));
     }
     output_text(output, text_of(topic->name));
     output_number(output, topic->metadata->n_partitions);

@@ -78,26 +78,57 @@ static struct text recovery_digest(const struct recovery *r, const struct recove
 }
 
 /* The steps of follow-advice show their advice themselves. */
-static struct text recovery_plan_text(const struct recovery *r, const struct recovery_plan *plan)
+static struct remedy recovery_plan_remedy(const struct recovery *r,
+                                          const struct recovery_plan *plan)
 {
     const struct action_def *action = &action_defs[plan->action];
+    struct arena *arena = &r->ctl->admin.arena;
+    struct remedy all = { .commands = text_of("") };
     struct buf lines = { 0 };
     for (size_t i = 0; i < plan->n_steps; i++) {
         const struct finding *f = &plan->steps[i].finding;
         bool is_remedy = action->apply == NULL && plan->action != ACTION_FOLLOW_ADVICE &&
                          plan->action == problem_actions[f->problem].safe;
-        struct text line = is_remedy ? finding_remedy(r->ctl, f) : text_of(action->text);
+        const char *pattern = action->text;
         if (plan->action == ACTION_EXAMINE_NODE && f->problem == PROBLEM_NO_CONTROLLER) {
-            line = text_of(problem_info(f->problem)->last_resort);
+            pattern = problem_info(f->problem)->last_resort;
         }
+        struct remedy remedy =
+            is_remedy ? finding_remedy(r->ctl, f) : REMEDY(pattern, arena, .node = -1);
+        struct text line = remedy.text;
+        remedy_add_commands(
+            &all, plan->action == ACTION_FOLLOW_ADVICE ? f->advice.commands : remedy.commands,
+            arena);
         check(line.len > 0);
         if (lines.len == 0 || memmem(lines.data, lines.len, line.data, line.len) == NULL) {
             buf_printf(&lines, "%s%.*s", lines.len > 0 ? "\n" : "", TEXT_ARG(line));
         }
     }
-    struct text text = arena_text(&r->ctl->admin.arena, text_part((char *)lines.data, lines.len));
+    all.text = arena_text(arena, text_part((char *)lines.data, lines.len));
     buf_release(&lines);
-    return text;
+    return all;
+}
+
+/* The id is valid only for the same directories and topics. */
+static struct text recovery_apply_command(struct ctl *ctl, struct text id)
+{
+    const struct args *args = &ctl->args;
+    struct buf line = { 0 };
+    buf_printf(&line, PROBLEM_PLAN_COMMAND);
+    for (size_t i = 0; i < args->n_names; i++) {
+        buf_printf(&line, " %s", args->names[i][0] == '-' ? "./" : "");
+        text_put_shell(text_of(args->names[i]), &line);
+    }
+    for (size_t i = 0; i < args->n_flags; i++) {
+        if (args->flags[i].key == FLAG_TOPIC) {
+            buf_printf(&line, " --topic ");
+            text_put_shell(text_of(args->flags[i].value), &line);
+        }
+    }
+    buf_printf(&line, " --apply %.*s", TEXT_ARG(id));
+    struct text command = arena_text(&ctl->admin.arena, text_part((char *)line.data, line.len));
+    buf_release(&line);
+    return command;
 }
 
 void recovery_seal(struct recovery *r)
@@ -105,9 +136,12 @@ void recovery_seal(struct recovery *r)
     for (size_t i = 0; i < r->n_plans; i++) {
         struct recovery_plan *plan = &r->plans[i];
         check(plan->n_steps > 0);
-        plan->text = recovery_plan_text(r, plan);
+        struct remedy remedy = recovery_plan_remedy(r, plan);
+        plan->text = remedy.text;
         if (action_defs[plan->action].apply != NULL && plan->id.data == NULL) {
             plan->id = recovery_digest(r, plan);
         }
+        plan->commands =
+            plan->id.len > 0 ? recovery_apply_command(r->ctl, plan->id) : remedy.commands;
     }
 }

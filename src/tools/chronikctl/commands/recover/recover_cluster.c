@@ -28,14 +28,15 @@ static struct recovery_loss recover_loss(const struct finding *f, int64_t first,
 static void recover_plan_advice(struct recovery *r, enum action action, const struct finding *f)
 {
     struct recovery_step step = recover_node_step(f, f->fact.node);
-    step.finding.fact.value = f->advice;
-    if (f->advice.len == 0) {
+    step.finding.fact.value = f->advice.text;
+    step.finding.advice.commands = f->advice.commands;
+    if (f->advice.text.len == 0) {
         return;
     }
     struct recovery_plan *plan = recovery_plan_of(r, action);
     for (size_t i = 0; i < plan->n_steps; i++) {
         struct describe_health_response_fact *earlier = &plan->steps[i].finding.fact;
-        if (text_equal(earlier->value, f->advice)) {
+        if (text_equal(earlier->value, f->advice.text)) {
             earlier->node = earlier->node == f->fact.node ? earlier->node : -1;
             return;
         }

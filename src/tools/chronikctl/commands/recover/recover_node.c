@@ -107,7 +107,7 @@ static void recover_add_problem(struct recovery *r, int32_t node,
     if (action == ACTION_START_NODE) { /* other nodes are meant */
         step.finding = finding_of(problem->problem);
     }
-    step.finding.fact.value = text_of(info->remedy);
+    step.finding.fact.value = finding_remedy(r->ctl, f).text;
     recovery_add_step(r, recovery_plan_of(r, action != ACTION_NONE ? action : ACTION_FOLLOW_ADVICE),
                       step);
 }
@@ -155,7 +155,7 @@ static void recover_add_stopped(struct recovery *r, const char *name)
     f->fact.path = text_of(name);
     f->message = text_of(
         "No running node was found, and no plan is saved, so the state of the disks is unknown.");
-    f->advice = advice_text(ADVICE_START_NODE);
+    f->advice = advice_of(ADVICE_START_NODE, &r->ctl->admin.arena);
     struct recovery_step step = { .finding = *f };
     recovery_add_step(r, recovery_plan_of(r, ACTION_START_NODE), step);
 }

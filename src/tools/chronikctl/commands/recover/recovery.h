@@ -49,8 +49,9 @@ struct recovery_loss {
 
 struct recovery_plan {
     enum action action;
-    struct text id;   /* null: the operator acts */
-    struct text text; /* what to do, with a line for each remedy; set by recovery_seal() */
+    struct text id;       /* null: the operator acts */
+    struct text text;     /* what to do, with a line for each remedy; set by recovery_seal() */
+    struct text commands; /* as in struct remedy; null until the plan has been sealed */
     struct recovery_step *steps;
     struct recovery_loss *losses;
     size_t n_steps, n_losses;
@@ -104,7 +105,7 @@ void recovery_put_first(struct recovery *r, const struct recovery_plan *plan);
 bool recovery_add_step(struct recovery *r, struct recovery_plan *plan, struct recovery_step step);
 void recovery_add_loss(struct recovery *r, struct recovery_plan *plan, struct recovery_loss loss);
 
-/* Gives each plan its text, and an id if chronikctl can apply the plan. */
+/* Gives each plan its text and commands, and an id if chronikctl can apply the plan. */
 void recovery_seal(struct recovery *r);
 
 /* ---- copies.c ---------------------------------------------------------------------------------*/

@@ -50,6 +50,9 @@ void recovery_put_plan(struct json_writer *w, const struct recovery_plan *plan)
     json_put_string(w, "action", action_defs[plan->action].id);
     json_put_bool(w, "gives_up", action_defs[plan->action].gives_up);
     json_put_text(w, "text", plan->text);
+    if (plan->commands.data != NULL) { /* the digest does not cover them */
+        remedy_put_commands(w, "commands", plan->commands);
+    }
     json_begin_array(w, "steps");
     for (size_t i = 0; i < plan->n_steps; i++) {
         json_begin_object(w, NULL);
@@ -84,7 +87,9 @@ static void recovery_print_json(const struct recovery *r)
         json_put_string(&w, "state", f->is_fault ? "bad" : "note");
         json_put_text(&w, "message", f->message);
         json_put_string(&w, "cause", problem_info(f->problem)->cause);
-        json_put_text(&w, "remedy", finding_remedy(r->ctl, f));
+        struct remedy remedy = finding_remedy(r->ctl, f);
+        json_put_text(&w, "remedy", remedy.text);
+        remedy_put_commands(&w, "commands", remedy.commands);
         json_end_object(&w);
     }
     json_end_array(&w);

@@ -454,11 +454,12 @@ static void declared_topic_plan_update(struct section *s, struct declared_topic 
                                        found->partitions, topic->partitions));
     }
     if (topic->replicas > 0 && topic->replicas != found->replicas) {
+        const char *command =
+            ctl_offer(s->ctl, "`chronikctl topic alter {topics} --replicas {end}`",
+                      .topic = r->name, .end = topic->replicas);
         resource_conflict(s, r,
-                          arena_printf(s->arena,
-                                       "its replication factor is %d; first run: chronikctl topic "
-                                       "alter %.*s --replicas %d",
-                                       found->replicas, TEXT_ARG(r->name), topic->replicas));
+                          arena_printf(s->arena, "its replication factor is %d; first run: %s",
+                                       found->replicas, command));
     }
     declared_settings_compare(s, r, &topic->settings, &found->settings,
                               declared_setting_survives_pruning);
@@ -570,7 +571,8 @@ static void declared_topics_plan_deletions(struct section *s)
             const struct right right = { .type = ACL_TOPIC,
                                          .name = r->name,
                                          .operation = ACL_DELETE };
-            struct text remedy = right_remedy(s->arena, admin_user(admin), &right);
+            struct text remedy =
+                admin_offer(admin, right_remedy(s->arena, admin_user(admin), &right));
             resource_fail(s, r, CTL_DENIED,
                           arena_printf(s->arena,
                                        "you lack Delete on it: declare it, or use --prefix. %.*s",

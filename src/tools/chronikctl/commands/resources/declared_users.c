@@ -176,12 +176,12 @@ static void declared_user_plan_update(struct section *s, struct declared_user *u
     struct text own = s->ctl->shell.login.password;
     if (text_equal(user->base.name, section_caller(s)) && user->password.len > 0 &&
         (user->password.len != own.len || !crypto_equal(user->password.data, own.data, own.len))) {
-        resource_conflict(
-            s, &user->base,
-            arena_printf(s->arena,
-                         "you are logged in as this user with another password; "
-                         "declare no password, or first run: chronikctl user alter %.*s",
-                         TEXT_ARG(user->base.name)));
+        resource_conflict(s, &user->base,
+                          arena_printf(s->arena,
+                                       "you are logged in as this user with another password; "
+                                       "declare no password, or first run: %s",
+                                       ctl_offer(s->ctl, "`chronikctl user alter {value}`",
+                                                 .value = user->base.name)));
         return;
     }
     /* The old password must not stay valid for an undeclared mechanism. */

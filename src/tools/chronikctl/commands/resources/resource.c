@@ -183,8 +183,9 @@ bool section_check_needs(struct section *s)
     rights_ask(admin, &s->needs);
     for (size_t i = 0; i < s->needs.n; i++) {
         if (s->needs.items[i].state == RIGHT_MISSING) {
-            resource_fail(s, s->needy.items[i], CTL_DENIED,
-                          right_remedy(s->arena, admin_user(admin), &s->needs.items[i]));
+            resource_fail(
+                s, s->needy.items[i], CTL_DENIED,
+                admin_offer(admin, right_remedy(s->arena, admin_user(admin), &s->needs.items[i])));
         }
     }
     s->needs = (struct rights){ .n = 0 };

@@ -106,12 +106,14 @@ void run_authority_renew(struct ctl *ctl)
         if (now.data != NULL) {
             ctl_fail(ctl, CTL_FAILED,
                      "the cluster has no authority of its own, or this user may not see it "
-                     "(describe-configs on the cluster); it has one from chronik.version 4 on: "
-                     "chronikctl upgrade");
+                     "(describe-configs on the cluster); it has one from chronik.version 4 on: %s",
+                     ctl_offer(ctl, "`chronikctl upgrade`", .node = -1));
         }
     } else if (authority_change(ctl, "new", 2)) {
-        ctl_note(ctl, "There is a second authority. Give each client a new file (chronikctl "
-                      "client-config), then: chronikctl authority switch");
+        ctl_note(ctl,
+                 "There is a second authority. Give each client a new file (chronikctl "
+                 "client-config), then: %s",
+                 ctl_offer(ctl, "`chronikctl authority switch`", .node = -1));
     }
 }
 
@@ -119,7 +121,8 @@ void run_authority_switch(struct ctl *ctl)
 {
     struct text now = authority_read_all(ctl);
     if (now.data != NULL && authority_count(now) < 2) {
-        ctl_fail(ctl, CTL_FAILED, "there is no second authority: chronikctl authority renew");
+        ctl_fail(ctl, CTL_FAILED, "there is no second authority: %s",
+                 ctl_offer(ctl, "`chronikctl authority renew`", .node = -1));
     } else if (now.data != NULL &&
                ctl_confirm(ctl, "lock out clients that do not know the new authority yet")) {
         if (authority_change(ctl, "switch", 1)) {

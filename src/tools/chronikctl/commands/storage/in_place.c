@@ -363,10 +363,10 @@ void in_place_note_undo(struct ctl *ctl, const char *first_step, const char *top
 {
     const struct describe_strays_response *page = admin_try(&ctl->admin, in_place_ask_level(ctl));
     if (page != NULL && page->hides_records) {
-        ctl_note(ctl,
-                 "To undo this while chronikctl kept list shows the records, %srun: chronikctl "
-                 "kept restore %s --in-place",
-                 first_step, topic != NULL && topic[0] != '-' ? topic : "TOPIC");
+        ctl_note(ctl, "To undo this while chronikctl kept list shows the records, %srun: %s",
+                 first_step,
+                 ctl_offer(ctl, "`chronikctl kept restore {topics} --in-place`",
+                           .topic = text_of(topic)));
     }
 }
 
@@ -381,8 +381,9 @@ static bool in_place_is_allowed(struct ctl *ctl, const struct topics *topics)
     if (!page->hides_records) {
         ctl_fail(ctl, CTL_FAILED,
                  "--in-place needs format level 16: see chronikctl upgrade. Records that a lower "
-                 "level has kept return in a new topic: chronikctl kept restore %s",
-                 topics->items->name);
+                 "level has kept return in a new topic: %s",
+                 ctl_offer(ctl, "`chronikctl kept restore {topics}`",
+                           .topic = text_of(topics->items->name)));
         return false;
     }
     struct rights needed = { .n = 0 };
@@ -423,8 +424,10 @@ void in_place_restore(struct ctl *ctl)
             (++n_idle == topics.n || !names_have_pattern(ctl_names(ctl)))) {
             ctl_fail(ctl, CTL_FAILED,
                      "%s has no hidden records. If chronikctl kept list shows records that format "
-                     "level 15 has kept, copy them to a new topic: chronikctl kept restore %s",
-                     topic->name, topic->name);
+                     "level 15 has kept, copy them to a new topic: %s",
+                     topic->name,
+                     ctl_offer(ctl, "`chronikctl kept restore {topics}`",
+                               .topic = text_of(topic->name)));
         }
     }
     in_place_put_groups(undos, topics.n);

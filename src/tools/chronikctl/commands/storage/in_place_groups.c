@@ -79,26 +79,13 @@ struct reader_table {
 };
 
 /* Returns the command that sets the group's offset in the partition. */
-static struct text in_place_remedy(const struct reader_table *table, int64_t offset)
+static struct remedy in_place_remedy(const struct reader_table *table, int64_t offset)
 {
-    struct text group = table->reader->group;
-    bool looks_like_flag = text_starts_with(group, "-");
-    struct buf line = { 0 };
-    buf_printf(&line, "chronikctl group seek ");
-    if (!looks_like_flag) {
-        text_put_shell(group, &line);
-        buf_put_u8(&line, ' ');
-    }
-    buf_printf(&line, "--topic %s:%d --to %" PRId64 " --yes", table->undo->topic->name,
-               table->reader->partition, offset);
-    if (looks_like_flag) {
-        buf_printf(&line, " -- ");
-        text_put_shell(group, &line);
-    }
-    struct text remedy =
-        arena_text(&table->undo->ctl->admin.arena, text_part((const char *)line.data, line.len));
-    buf_release(&line);
-    return remedy;
+    struct arena *arena = &table->undo->ctl->admin.arena;
+    struct text partition =
+        arena_printf(arena, "%s:%d", table->undo->topic->name, table->reader->partition);
+    return REMEDY("`chronikctl group seek {glob} --topic {path} --to {end} --yes`", arena,
+                  .value = table->reader->group, .path = partition, .end = offset);
 }
 
 /* `seek_to` is negative if the group needs no remedy. */
@@ -106,10 +93,15 @@ static void in_place_put_group(struct reader_table *table, int64_t start, int64_
                                const char *state, int64_t seek_to)
 {
     static const struct column COLUMNS[] = {
-        { "group", "", COLUMN_KIND_TEXT, false },       { "topic", "", COLUMN_KIND_TEXT, false },
-        { "partition", "", COLUMN_KIND_NUMBER, false }, { "start", "", COLUMN_KIND_NUMBER, false },
-        { "end", "", COLUMN_KIND_NUMBER, false },       { "state", "", COLUMN_KIND_TEXT, false },
-        { "remedy", "", COLUMN_KIND_TEXT, false },      { NULL, NULL, 0, false },
+        { "group", "", COLUMN_KIND_TEXT, false },
+        { "topic", "", COLUMN_KIND_TEXT, false },
+        { "partition", "", COLUMN_KIND_NUMBER, false },
+        { "start", "", COLUMN_KIND_NUMBER, false },
+        { "end", "", COLUMN_KIND_NUMBER, false },
+        { "state", "", COLUMN_KIND_TEXT, false },
+        { "remedy", "", COLUMN_KIND_TEXT, false },
+        { "commands", "", COLUMN_KIND_LINES, true },
+        { NULL, NULL, 0, false },
     };
     struct output *output = &table->undo->ctl->output;
     if (start >= end) {
@@ -126,7 +118,10 @@ static void in_place_put_group(struct reader_table *table, int64_t start, int64_
     output_number(output, start);
     output_number(output, end);
     output_text(output, text_of(state));
-    output_text(output, seek_to >= 0 ? in_place_remedy(table, seek_to) : TEXT_NULL);
+    struct remedy remedy =
+        seek_to >= 0 ? in_place_remedy(table, seek_to) : (struct remedy){ .text = TEXT_NULL };
+    output_text(output, remedy.text);
+    output_text(output, remedy.commands);
 }
 
 static void in_place_put_reader(struct reader_table *table, const struct in_place_partition *p)

@@ -15,7 +15,7 @@ bool kept_order(struct ctl *ctl, enum stray_action action, const struct uuid *id
         if (response->error == KAFKA_POLICY_VIOLATION) {
             why = "it is being restored: finish the restore, or delete the unfinished topic";
         } else if (response->error == KAFKA_UNSUPPORTED_VERSION) {
-            why = "finish the upgrade first: chronikctl upgrade";
+            why = ctl_offer(ctl, "finish the upgrade first: `chronikctl upgrade`", .node = -1);
         }
         ctl_refused(ctl, "topic", name, response->error, text_of(why));
     }

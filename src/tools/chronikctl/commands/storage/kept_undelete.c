@@ -17,7 +17,8 @@ static bool kept_owns_topics(struct ctl *ctl)
     rights_ask(admin, &rights);
     for (const struct right *right = rights.items; right < rights.items + rights.n; right++) {
         if (right->state == RIGHT_MISSING) {
-            struct text remedy = right_remedy(&admin->arena, admin_user(admin), right);
+            struct text remedy =
+                admin_offer(admin, right_remedy(&admin->arena, admin_user(admin), right));
             ctl_note(ctl, "%.*s", TEXT_ARG(remedy));
         }
         owns &= right->state == RIGHT_GRANTED;

@@ -85,11 +85,9 @@ static void restoration_offer_in_place(const struct restoration *r)
         is_possible |= stray_row_is_hidden(&r->rows[i]);
     }
     if (is_possible) {
-        ctl_note(
-            r->ctl,
-            "the records can return to their own topic without a copy: chronikctl kept restore "
-            "%.*s --in-place",
-            TEXT_ARG(r->rows->log.topic));
+        ctl_note(r->ctl, "the records can return to their own topic without a copy: %s",
+                 ctl_offer(r->ctl, "`chronikctl kept restore {topics} --in-place`",
+                           .topic = r->rows->log.topic));
     }
 }
 

@@ -156,9 +156,9 @@ static bool undeletion_create(struct undeletion *u)
                  id);
     }
     if (result == LOG_CREATION_NAME_TAKEN && !u->to.displaces && u->may_displace) {
-        ctl_note(ctl,
-                 "or give the present topic another name: chronikctl kept restore %s --replace",
-                 id);
+        ctl_note(
+            ctl, "or give the present topic another name: %s",
+            ctl_offer(ctl, "`chronikctl kept restore {value} --replace`", .value = text_of(id)));
     }
     return result == LOG_CREATION_DONE;
 }
@@ -457,8 +457,8 @@ void kept_restore_topic(struct ctl *ctl, const struct uuid *id, struct restore_q
     }
     u.to.displaces = args_has(&ctl->args, FLAG_REPLACE) && !u.to.exists;
     if (u.to.displaces && !u.may_displace) {
-        ctl_fail(ctl, CTL_FAILED, "--replace needs format level %d: run chronikctl upgrade first",
-                 LEVEL_OF_UNDOING);
+        ctl_fail(ctl, CTL_FAILED, "--replace needs format level %d: run %s first", LEVEL_OF_UNDOING,
+                 ctl_offer(ctl, "`chronikctl upgrade`", .node = -1));
         return;
     }
     bool is_restored = undeletion_run(&u, is_undelete);
@@ -466,8 +466,8 @@ void kept_restore_topic(struct ctl *ctl, const struct uuid *id, struct restore_q
         !args_has(&ctl->args, FLAG_PLAN) && !(is_restored && undeletion_restore_displaced(&u))) {
         char text[UUID_TEXT_LEN + 1];
         ctl_note(ctl,
-                 "the records of the displaced topic are kept until you finish its restore: "
-                 "chronikctl kept restore %s",
-                 uuid_format(&u.to.displaced, text));
+                 "the records of the displaced topic are kept until you finish its restore: %s",
+                 ctl_offer(ctl, "`chronikctl kept restore {value}`",
+                           .value = text_of(uuid_format(&u.to.displaced, text))));
     }
 }
