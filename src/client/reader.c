@@ -278,6 +278,7 @@ static void reader_take(struct reader_node *node, struct reader_entry *entry,
     /* Responses stay empty although offsets are left if compaction has removed the last records. */
     if (next >= entry->known.end ||
         (entry->n_empty >= READER_EMPTY && log_end >= entry->known.end)) {
+        check(entry->is_wanted);
         entry->is_wanted = false;
         reader->n_wanted--;
         list_remove(&entry->link);
@@ -309,9 +310,12 @@ static void reader_scan_response(struct reader_fetch *fetch, const struct fetch_
         for (int32_t k = 0; k < topic->n_partitions; k++) {
             const struct fetch_response_partition *p = &topic->partitions[k];
             struct reader_entry *entry = reader_find(fetch, topic->name, p->partition_index);
-            if (entry != NULL && p->error != KAFKA_NONE) {
+            if (entry == NULL || !entry->is_wanted) { /* a response may repeat a partition */
+                continue;
+            }
+            if (p->error != KAFKA_NONE) {
                 reader_refused(reader, entry, p->error);
-            } else if (entry != NULL) {
+            } else {
                 reader_take(fetch->node, entry, p, is_empty);
             }
         }

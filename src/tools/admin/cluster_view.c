@@ -182,8 +182,8 @@ static void cluster_view_read_disk(struct node_view *node,
             node->cordoned_free += dir->is_cordoned ? dir->usable_bytes : 0;
         }
         if (dir->total_bytes > 0 && dir->usable_bytes >= 0) {
-            int64_t used =
-                100 - (int64_t)((double)dir->usable_bytes * 100 / (double)dir->total_bytes);
+            int64_t usable = min_i64(dir->usable_bytes, dir->total_bytes);
+            int64_t used = 100 - (int64_t)((double)usable * 100 / (double)dir->total_bytes);
             node->fullest = used > node->used ? dir->log_dir : node->fullest;
             node->used = max_i64(node->used, used);
         }

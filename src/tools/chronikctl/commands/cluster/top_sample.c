@@ -70,8 +70,7 @@ static const struct top_counter *top_earlier(const struct top_counter *now,
 static int64_t top_rate(int64_t difference, const struct top_sample *now,
                         const struct top_sample *old)
 {
-    return (int64_t)((double)max_i64(difference, 0) * 1e9 / (double)(now->at_ns - old->at_ns) +
-                     0.5);
+    return units_round((double)max_i64(difference, 0) * 1e9 / (double)(now->at_ns - old->at_ns));
 }
 
 /* ---- the tables -------------------------------------------------------------------------------*/
@@ -92,9 +91,9 @@ static void top_put_nodes(struct ctl *ctl, const struct cluster_view *view,
         }
         output_number(output, node->id);
         output_text(output, cluster_view_word(output, cluster_view_state(node)));
-        output_number(output, n > 0 ? (int64_t)(in + 0.5) : -1); /* top itself is connected */
-        output_number(output, n > 0 ? (int64_t)(out + 0.5) : -1);
-        output_number(output, n > 0 ? (int64_t)(requests + 0.5) : -1);
+        output_number(output, n > 0 ? units_round(in) : -1); /* top itself is connected */
+        output_number(output, n > 0 ? units_round(out) : -1);
+        output_number(output, n > 0 ? units_round(requests) : -1);
         output_number(output, n > 0 ? n : -1);
         output_number(output, node->leads);
         output_number(output, node->free);

@@ -87,10 +87,13 @@ static void txns_describe(struct ctl *ctl, const struct txns *txns)
     for (size_t i = 0; i < txns->n; i++) {
         const struct describe_transactions_response *response =
             admin_response(&ctl->admin, calls[i]);
-        if (response == NULL || response->n_transaction_states != 1) {
+        if (response == NULL) {
             continue;
         }
-        if (response->transaction_states->error != KAFKA_NONE) {
+        if (response->n_transaction_states != 1) {
+            ctl_fail(ctl, CTL_FAILED, "node %d returned %d results for the transaction %.*s",
+                     calls[i]->node, response->n_transaction_states, TEXT_ARG(txns->items[i].id));
+        } else if (response->transaction_states->error != KAFKA_NONE) {
             ctl_refused(ctl, "transaction", txns->items[i].id, response->transaction_states->error,
                         TEXT_NULL);
         } else {

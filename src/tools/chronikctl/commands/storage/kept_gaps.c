@@ -86,7 +86,8 @@ bool kept_gaps_check(struct ctl *ctl, const struct stray_rows *all, const struct
         n_live = live->metadata->n_partitions;
     }
     struct kept_run run = { .ctl = ctl, .topic = rows->log.topic, .rows = rows };
-    for (; run.partition < n_live || run.rows < rows + n; run.partition++, run.rows += run.n) {
+    for (int32_t i = 0; i < n_live || run.rows < rows + n; i++, run.rows += run.n) {
+        run.partition = i < n_live ? i : run.rows->log.partition;
         run.n = 0;
         while (run.rows + run.n < rows + n && run.rows[run.n].log.partition <= run.partition) {
             run.n++;

@@ -11,6 +11,7 @@
 #include "tools/admin/topics.h"
 #include "tools/admin/requests.h"
 
+#include <chronik/meta/image.h>
 #include <inttypes.h>
 
 enum { RESTORE_STEM_MAX = 220 }; /* bytes of a name, so that a suffix fits */
@@ -341,6 +342,14 @@ static bool restoration_run(struct restoration *r)
 {
     struct ctl *ctl = r->ctl;
     r->to = (struct log_restore){ .ctl = ctl, .queue = r->queue, .finish = restoration_compare };
+    for (const struct stray_row *row = r->rows; row < r->rows + r->n_rows; row++) {
+        if (row->log.partition < 0 || row->log.partition >= IMAGE_PARTITIONS_MAX) {
+            ctl_fail(ctl, CTL_FAILED,
+                     "%.*s on node %d cannot be restored, because no topic can have partition %d",
+                     TEXT_ARG(row->log.path), row->node, row->log.partition);
+            return false;
+        }
+    }
     if (!topics_read_all(&ctl->admin, &r->topics) || !restoration_choose_name(r) ||
         !restoration_require(r)) {
         return false;

@@ -12,6 +12,7 @@
 #include "tools/admin/polling.h"
 #include "tools/admin/requests.h"
 #include "tools/admin/topics.h"
+#include "tools/shell/units.h"
 
 #include <chronik/meta/features.h>
 #include <inttypes.h>
@@ -205,8 +206,8 @@ static int64_t undeletion_copy_bytes(const struct undeletion *u, int32_t index)
     if (row == NULL || from >= row->log.end) {
         return 0;
     }
-    return (int64_t)((double)row->log.size * (double)(row->log.end - from) /
-                     (double)(row->log.end - row->log.start));
+    return units_round((double)row->log.size * (double)(row->log.end - from) /
+                       (double)(row->log.end - row->log.start));
 }
 
 /* Leaves out the complete logs that have nothing beyond the bucket. */
@@ -347,7 +348,7 @@ static bool undeletion_read(struct undeletion *u, const struct uuid *id, const c
     if (page == NULL || !stray_rows_read_all(ctl, id, false, &u->rows)) {
         return false;
     }
-    if (page->n_topics != 1) {
+    if (page->n_topics != 1 || page->topics->replication < 0) {
         ctl_fail(ctl, CTL_FAILED, "the deleted topic is no longer kept: see chronikctl kept list");
         return false;
     }
