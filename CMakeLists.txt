@@ -90,6 +90,10 @@ function(chronik_layer layer)
   elseif(layer IN_LIST chronik_quick_layers)
     target_compile_options(chronik_${layer} PRIVATE ${chronik_quickly})
   endif()
+  # The tools add up any offsets, sizes and timestamps that brokers send: docs/develop/hardening.md.
+  if(layer MATCHES "^(client|admin|shell|ctl|kafka|console)$")
+    target_compile_options(chronik_${layer} PRIVATE -fwrapv)
+  endif()
   if(CHRONIK_UNITY AND NOT layer STREQUAL io) # the simulator replaces single files of io
     chronik_unity(chronik_${layer} ${ARG_SOURCES})
   endif()

@@ -9,6 +9,7 @@
 #include <chronik/http/server.h>
 #include <chronik/meta/features.h>
 #include <jansson.h>
+#include <sanitizer/allocator_interface.h>
 #include <sanitizer/common_interface_defs.h>
 #include <signal.h>
 #include <stdio.h>
@@ -271,6 +272,7 @@ void site_fork(void (*run)(struct bytes in), struct bytes in)
     if (site.shared == NULL) {
         site.shared = mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
         check(site.shared != MAP_FAILED);
+        __sanitizer_purge_allocator(); /* each child would otherwise empty the same quarantine */
     }
     pid_t child = fork();
     check(child >= 0);

@@ -6,16 +6,18 @@
 #include "input.h"
 
 #include <chronik/base/crc32c.h>
+#include <chronik/base/map.h>
+#include <chronik/base/problem.h>
 #include <chronik/wire/api.h>
 #include <chronik/wire/records.h>
 #include <chronik/wire/frame.h>
 #include <math.h>
 
-enum { EDITS_MAX = 7, SLOTS = 3, KINDS_MAX = 128, ERRORS = 135 };
+enum { EDITS_MAX = 7, SLOTS = 3, KINDS_MAX = 128, ERRORS = 135, SPREAD = UINT8_MAX };
 
 struct edit {
     uint8_t slot;
-    uint8_t skipped; /* bit N spares answer N of a kind, modulo 8 */
+    uint8_t skipped; /* bit N spares answer N of a kind, modulo 8; or SPREAD, for tamper_spread() */
     uint8_t place[2];
     uint8_t how, value;
 };
@@ -33,6 +35,7 @@ static struct {
     const struct machine *victim;
     struct edit edits[EDITS_MAX];
     size_t n_edits;
+    int16_t version; /* of the current response */
     struct {
         const char *name;
         unsigned n_answers;
@@ -78,6 +81,7 @@ size_t tamper_mutate(uint8_t *data, size_t size, size_t max_size, unsigned seed)
     prng_init(&prng, seed);
     prng_fill(&prng, &edit, sizeof edit);
     edit.skipped = prng_below(&prng, 2) == 0 ? 0 : edit.skipped;
+    edit.skipped = prng_below(&prng, 2) == 0 ? SPREAD : edit.skipped;
     size_t at = prng_below(&prng, min_u64(n + 1, EDITS_MAX));
     uint8_t *to = data + 1 + at * sizeof edit;
     if (at == n) {
@@ -146,10 +150,47 @@ static void tamper_list(const struct wire_struct *s, int16_t version, char *body
     }
 }
 
-/* Empties the array, drops its first or last item, or repeats its first item. */
+/* Fills a zeroed value with small numbers and known names, and gives each array one item. A healthy
+ * site has no warnings, moves or stray logs, so only invented items reach the code for them. */
+static void tamper_invent(const struct place *p, struct prng *prng)
+{
+    static const char *const NAMES[] = { "orders", "orders", "/data", "" };
+    const struct wire_field *f = p->field;
+    if (p->kind == WIRE_ARRAY) {
+        void *item = *(void **)p->value = mem_zalloc(tamper_item_size(f));
+        struct buf places = { 0 };
+        *p->count = 1;
+        if (f->element == WIRE_STRUCT) {
+            wire_defaults(f->of, item);
+            tamper_list(f->of, tamper.version, item, &places);
+        } else {
+            tamper_invent(&(struct place){ f, f->element, false, item, NULL }, prng);
+        }
+        for (size_t at = 0; at < places.len; at += sizeof *p) {
+            tamper_invent((void *)(places.data + at), prng);
+        }
+        buf_release(&places);
+    } else if (p->kind == WIRE_STRING) {
+        *(struct text *)p->value =
+            text_of(strcmp(f->name, "problem") == 0
+                        ? problem_info(1 + prng_below(prng, PROBLEM_COUNT - 1))->id
+                        : NAMES[prng_below(prng, countof(NAMES))]);
+    } else if (SIZES[p->kind] <= sizeof(uint64_t) && !f->is_error) {
+        uint64_t n = prng_below(prng, p->kind == WIRE_BOOL ? 2 : 4);
+        memcpy(p->value, &n, SIZES[p->kind]);
+    }
+}
+
+/* Empties the array, drops its first or last item, repeats its first item, or invents an item. */
 static void tamper_array(const struct place *p, struct edit e)
 {
     size_t size = tamper_item_size(p->field), had = (size_t)max_i64(*p->count, 0);
+    if (had == 0 && e.how % 4 != 0) {
+        struct prng prng;
+        prng_init(&prng, (uint64_t)e.how << 8 | e.value);
+        tamper_invent(p, &prng);
+        return;
+    }
     const size_t counts[] = { 0, had - 1, had - 1, had + 1 };
     size_t n = had > 0 ? counts[e.how % 4] : 0, first = e.how % 4 == 1;
     char **items = p->value, *copy = n > 0 ? mem_alloc(n * size) : NULL;
@@ -188,11 +229,10 @@ static struct bytes tamper_bytes(const struct place *p, struct bytes old, struct
     return rest;
 }
 
-/* Numbers of 64 bits stay far enough from their limits that the tools' sums of sizes and offsets do
- * not overflow. The copies assume a little-endian processor. */
+/* The copies assume a little-endian processor. */
 static void tamper_number(const struct place *p, struct edit e)
 {
-    uint64_t old = 0, sign = UINT64_C(1) << min_u64(8 * SIZES[p->kind] - 1, 48);
+    uint64_t old = 0, sign = UINT64_C(1) << (8 * SIZES[p->kind] - 1);
     memcpy(&old, p->value, SIZES[p->kind]);
     const uint64_t values[] = { 0,       UINT64_MAX,         old + 1,  old - 1,
                                 e.value, -(uint64_t)e.value, sign - 1, -sign };
@@ -224,6 +264,40 @@ static void tamper_place(const struct place *p, struct edit e)
     }
 }
 
+/* Changes many fields of one sort in every response, because an input is too slow to try only one
+ * field. Changes that often end a command are rarer. A field's name decides what happens to it. */
+static void tamper_spread(const struct wire_api *api, void *response, struct edit e)
+{
+    static const struct {
+        unsigned kinds, one_in;
+    } SORTS[] = {
+        { 1 << WIRE_INT64 | 1 << WIRE_FLOAT64, 2 },
+        { 1 << WIRE_INT8 | 1 << WIRE_INT16 | 1 << WIRE_INT32 | 1 << WIRE_BOOL, 6 },
+        { 1 << WIRE_STRING | 1 << WIRE_BYTES, 8 },
+        { 1 << WIRE_ARRAY, 10 },
+    };
+    struct buf places = { 0 };
+    size_t sort = e.slot % countof(SORTS);
+    uint8_t to_limits = e.value % 2 != 0 ? 6 : 0; /* see tamper_number() */
+    if (e.how % 4 != 0 && (api == &wire_metadata || api == &wire_find_coordinator)) {
+        return;
+    }
+    tamper_list(api->response, tamper.version, response, &places);
+    for (size_t at = 0; at < places.len; at += sizeof(struct place)) {
+        const struct place *p = (void *)(places.data + at);
+        uint64_t hash = hash_bytes((uint64_t)api->key << 16 | load_be16(e.place), p->field->name,
+                                   strlen(p->field->name));
+        unsigned one_in = p->kind == WIRE_ARRAY && *p->count <= 0 ? 2 : SORTS[sort].one_in;
+        if ((SORTS[sort].kinds >> p->kind & 1) != 0 && !p->field->is_error &&
+            (hash >> 16) % one_in == 0) {
+            note("tampering with %s of %s", p->field->name, api->name);
+            tamper_place(p, (struct edit){ .how = (uint8_t)hash | to_limits,
+                                           .value = (uint8_t)(hash >> 8) });
+        }
+    }
+    buf_release(&places);
+}
+
 /* Makes the broker look older, or like Apache Kafka. */
 static void tamper_versions(struct api_versions_response *response, struct edit e)
 {
@@ -246,9 +320,16 @@ struct wire_error __wrap_frame_parse_response(struct bytes frame, const struct w
     struct edit edits[EDITS_MAX];
     struct wire_error error =
         __real_frame_parse_response(frame, api, version, arena, ret_correlation_id, out, ret_left);
-    size_t n = error.result == WIRE_OK && world->running == tamper.victim
-                   ? tamper_select(api->name, edits)
-                   : 0;
+    if (error.result != WIRE_OK || world->running != tamper.victim) {
+        return error;
+    }
+    tamper.version = version;
+    for (size_t i = 0; i < tamper.n_edits && api != &wire_api_versions; i++) {
+        if (tamper.edits[i].skipped == SPREAD) {
+            tamper_spread(api, out, tamper.edits[i]);
+        }
+    }
+    size_t n = tamper_select(api->name, edits);
     for (size_t i = 0; i < n; i++) {
         struct buf places = { 0 };
         if (api == &wire_api_versions && edits[i].how % 2 == 0) {

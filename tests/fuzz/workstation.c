@@ -30,7 +30,8 @@ WRAP(loop_new);
 WRAP(loop_run);
 WRAP(tls_client);
 
-enum { EVENTS_MAX = 30000 };
+/* Most commands need a few hundred events, but a command that retries at once never stops. */
+enum { EVENTS_MAX = 8000 };
 
 #define NEVER_NS (UINT64_MAX / 2)
 
