@@ -92,6 +92,8 @@ static void seek_fill(struct admin *admin, const struct seek *seek,
     const struct topic *last = NULL;
     struct offset_commit_request_topic *topic = NULL;
     request->topics = admin_items(admin, seek->n, offset_commit_request_topic);
+    struct offset_commit_request_partition *partitions =
+        admin_items(admin, seek->n, offset_commit_request_partition);
     for (size_t i = 0; i < seek->n; i++) {
         const struct seek_item *item = &seek->items[i];
         if (i == 0 || item->topic != last) {
@@ -99,8 +101,7 @@ static void seek_fill(struct admin *admin, const struct seek *seek,
             topic = &request->topics[request->n_topics++];
             topic->name = last->metadata->name;
             topic->topic_id = last->metadata->topic_id;
-            topic->partitions =
-                admin_items(admin, last->metadata->n_partitions, offset_commit_request_partition);
+            topic->partitions = &partitions[i];
         }
         topic->partitions[topic->n_partitions++] = (struct offset_commit_request_partition){
             .partition_index = item->partition,
