@@ -7,10 +7,7 @@
  * are loaded again, and so become unusable (manifest_load.c). */
 #include "replica/remote/internal.h"
 
-enum {
-    LEAVES_AHEAD = 8,
-    LEAF_DOWNLOADS_MAX = 2 * MANIFEST_DOWNLOADS_MAX, /* so that a loaded manifest does not wait */
-};
+enum { LEAVES_AHEAD = 8 };
 
 struct remote_leaf {
     struct list link;         /* in storage->manifests.leaves */
@@ -132,7 +129,9 @@ static int leaf_want(struct remote_partition *rp, const struct manifest_leaf *he
     if (rp->storage->bucket == NULL || leaf->used_ns < leaf->backoff.until_ns) {
         return rp->storage->bucket == NULL ? -ENXIO : leaf->error;
     }
-    if (!leaf->is_downloading && manifests_begin_download(rp, LEAF_DOWNLOADS_MAX)) {
+    /* Leaves have a higher limit, so that a loaded manifest does not wait. */
+    if (!leaf->is_downloading &&
+        manifests_begin_download(rp, 2 * manifests_download_limit(rp->storage))) {
         leaf->is_downloading = true;
         remote_get(rp, &leaf->req, &header->name, 0, header->len, leaf_arrived);
     }
@@ -186,7 +185,7 @@ void leaves_read_ahead(struct remote_partition *rp, const struct manifest *manif
     size_t first = manifest_find_leaf(manifest, offset) + 1;
     struct remote_leaf *leaf;
     for (size_t i = first; i < min_u64(first + LEAVES_AHEAD, manifest->n_leaves) &&
-                           all->n_downloads < MANIFEST_DOWNLOADS_MAX;
+                           all->n_downloads < manifests_download_limit(rp->storage);
          i++) {
         if (manifest->leaves[i].max_timestamp == INT64_MAX) {
             leaf_want(rp, &manifest->leaves[i], &leaf);

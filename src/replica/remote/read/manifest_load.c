@@ -10,7 +10,7 @@
 
 #include <inttypes.h>
 
-enum { MANIFEST_IDLE_TICKS = 600 };
+enum { MANIFEST_IDLE_TICKS = 600, MANIFEST_DOWNLOADS_MAX = 32 };
 
 /* ---- the node's manifests ---------------------------------------------------------------------*/
 
@@ -19,6 +19,14 @@ void manifests_init(struct remote_storage *storage)
     list_init(&storage->manifests.loads);
     list_init(&storage->manifests.leaves);
     list_init(&storage->manifests.queue);
+}
+
+/* All downloads may arrive in one turn, during which none of them can be evicted. */
+unsigned manifests_download_limit(const struct remote_storage *storage)
+{
+    uint64_t n_fitting = budget_bytes(storage->replicas->memory_bytes, BUDGET_MANIFESTS) /
+                         (MANIFEST_LEAF_MAX * sizeof(struct remote_segment));
+    return (unsigned)min_u64(max_u64(n_fitting, 1), MANIFEST_DOWNLOADS_MAX);
 }
 
 bool manifests_begin_download(struct remote_partition *rp, unsigned limit)
@@ -39,7 +47,7 @@ void manifests_end_download(struct remote_storage *storage)
 {
     struct remote_manifests *all = &storage->manifests;
     check(all->n_downloads > 0);
-    if (--all->n_downloads < MANIFEST_DOWNLOADS_MAX && !list_empty(&all->queue)) {
+    if (--all->n_downloads < manifests_download_limit(storage) && !list_empty(&all->queue)) {
         struct list *link = list_pop_front(&all->queue);
         remote_wake(container_of(link, struct remote_partition, download_link));
     }
@@ -316,7 +324,7 @@ const struct manifest *manifest_load_get(struct manifest_load *load, const struc
                                    "chronik.remote as on the other nodes");
         return NULL;
     }
-    if (manifests_begin_download(load->rp, MANIFEST_DOWNLOADS_MAX)) {
+    if (manifests_begin_download(load->rp, manifests_download_limit(storage))) {
         load->is_downloading = true;
         remote_get(load->rp, &load->req, name, 0, manifest_bytes_max(n_segments_max),
                    manifest_loaded);

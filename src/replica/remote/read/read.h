@@ -12,8 +12,6 @@
 
 /* ---- manifests --------------------------------------------------------------------------------*/
 
-enum { MANIFEST_DOWNLOADS_MAX = 32 }; /* of a node at a time */
-
 /* The node's manifests and leaves. Other files may read the bytes. */
 struct remote_manifests {
     uint64_t new_bytes; /* of the manifests that leaders are writing, until a range names them */
@@ -94,6 +92,7 @@ bool manifests_have_room_for_new(const struct remote_storage *storage);
 
 /* For leaves.c. manifests_begin_download() returns false, and wakes the step later, if `limit`
  * downloads are in progress. */
+unsigned manifests_download_limit(const struct remote_storage *storage);
 bool manifests_begin_download(struct remote_partition *rp, unsigned limit);
 void manifests_end_download(struct remote_storage *storage);
 void manifests_doubt_leaf(struct remote_partition *rp, struct remote_name name);
