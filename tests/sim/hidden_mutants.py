@@ -71,8 +71,8 @@ MUTANTS = {
     ),
     "hidden-old-lease-counts-as-renewed (H6)": (
         HIDING,
-        "r->lease_until_ns == UINT64_MAX ||",
-        "r->lease_until_ns > 0 ||",
+        "r->lease_until_ns >= due_ns + session_ns;",
+        "r->lease_until_ns >= due_ns + session_ns / 4;",
         "scripted", "a_long_lease_lets_no_isolated_leader_delete",
     ),
     "hidden-deletions-mask-a-full-disk": (

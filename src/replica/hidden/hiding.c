@@ -232,22 +232,21 @@ static void hiding_note_wait(struct hiding *h, bool has_change)
         h->ignored.since_ns = 0;
     } else if (h->ignored.since_ns == 0 || h->ignored.index != index) {
         h->ignored.since_ns = loop_now_ns(r->loop);
-        h->ignored.lease_until_ns = r->lease_until_ns;
         h->ignored.index = index;
     }
 }
 
 /* Returns true if the controller goes on renewing the lease, but commits nothing. The disks of the
- * voters are then probably full too. A lease that merely lasts proves no contact with the
- * controller, except for the unlimited lease of a sole voter. */
+ * voters are then probably full too. A lease ends at most a session after its request, so its end
+ * proves that the controller has answered a request from after the wait. */
 static bool hiding_is_ignored(const struct hiding *h)
 {
     const struct replicas *r = h->partition->replicas;
-    uint64_t renewed_ns = r->lease_until_ns - min_u64(r->lease_until_ns, h->ignored.lease_until_ns);
-    bool is_renewed = r->lease_until_ns == UINT64_MAX || renewed_ns >= HIDING_IGNORED_S * NS_PER_S;
-    return h->ignored.since_ns > 0 && is_renewed &&
-           h->ignored.index == image_index(meta_image(r->meta)) &&
-           loop_now_ns(r->loop) >= h->ignored.since_ns + HIDING_IGNORED_S * NS_PER_S;
+    uint64_t due_ns = h->ignored.since_ns + HIDING_IGNORED_S * NS_PER_S;
+    struct config_layers config = config_layers_of(meta_image(r->meta), r->node_id, r->file);
+    uint64_t session_ns = ms_to_ns(config_number(&config, SETTING_BROKER_SESSION_TIMEOUT_MS));
+    return h->ignored.since_ns > 0 && h->ignored.index == image_index(meta_image(r->meta)) &&
+           loop_now_ns(r->loop) >= due_ns && r->lease_until_ns >= due_ns + session_ns;
 }
 
 /* Returns the log start that the replica may move to now. Full disks may keep the metadata from

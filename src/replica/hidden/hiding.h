@@ -22,9 +22,8 @@ struct hiding {
     struct stray_hold hold; /* `renewed_ms` is 0: no wish */
 
     struct {
-        uint64_t since_ns;       /* 0: no change waits, or the node has no lease */
-        uint64_t index;          /* of the metadata at that time */
-        uint64_t lease_until_ns; /* at that time */
+        uint64_t since_ns; /* 0: no change waits, or the node has no lease */
+        uint64_t index;    /* of the metadata at that time */
     } ignored;
     int64_t trimmed_to; /* the end of the last trim that this replica has led; or 0 */
 

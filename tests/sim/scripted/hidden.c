@@ -5,6 +5,7 @@
 #include <chronik/replica/hidden.h>
 #include <errno.h>
 
+#include "broker/internal.h"
 #include "storage/internal.h"
 
 static void hidden_trimmed(void *arg, const void *response)
@@ -396,12 +397,29 @@ static void a_full_isolated_leader_keeps_hidden_records(struct life *life)
     step_isolate(life, leader, false);
 }
 
-/* H6. The lease outlasts the time after which a leader stops waiting for the metadata. */
+/* H6. The lease outlasts the time after which a leader stops waiting for the metadata. A grant that
+ * was on its way extends the lease by more than that time. */
 static void a_long_lease_lets_no_isolated_leader_delete(struct life *life)
 {
-    const struct partition *p = replica_on(node_in_role(life, "t0", PARTITION_LEADER), "t0");
-    AWAIT(p->replicas->lease_until_ns > loop_now_ns(p->replicas->loop) + 10 * NS_PER_S);
-    a_full_isolated_leader_keeps_hidden_records(life);
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER);
+    const struct partition *p = replica_on(leader, "t0");
+    struct broker *broker = container_of(p->replicas, struct broker, replicas);
+    struct store *store = log_store(p->log);
+    step_write_much(life, leader);
+    step_trim(life, leader);
+    AWAIT(broker->lease.until_ns > loop_now_ns(broker->loop) + 14 * NS_PER_S);
+    step_isolate(life, leader, true);
+    step_sleep(100);
+    broker->replicas.lease_until_ns = broker->lease.until_ns -= 6 * NS_PER_S;
+    step_fill_disk(leader, room_kept(store) - 2000);
+    step_measure(leader, store);
+    AWAIT(store_is_full(store));
+    step_sleep(2000);
+    broker->replicas.lease_until_ns = broker->lease.until_ns += 6 * NS_PER_S;
+    AWAIT(!replicas_hold_lease(p->replicas));
+    EXPECT(log_start_offset(p->log) == 0);
+    leader->machine.drive.taken = 0;
+    step_isolate(life, leader, false);
 }
 
 /* H6. If the leader failed after a deletion of its own, its successor would hide the records for
