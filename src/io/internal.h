@@ -38,6 +38,7 @@ enum lane {
     LANE_PASSWORDS,  /* password hashing and token checks */
     LANE_JOB,
     LANE_NETWORK, /* chronik/io/offload.h */
+    LANE_CACHE,   /* reads from the page cache */
     LANE_DISK,
     LANE_DURABLE,
     LANES
@@ -51,8 +52,8 @@ struct lane_share {
 
 struct pool_disk {
     char *dir;
-    struct lane_share jobs, requests; /* of LANE_JOB and LANE_DISK in the pool */
-    struct lane_share ring;           /* of LANE_DISK in the ring */
+    struct lane_share lanes[LANES]; /* in the pool; only the lanes that the disks share are used */
+    struct lane_share ring;         /* of LANE_DISK in the ring */
 };
 
 struct work {

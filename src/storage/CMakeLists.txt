@@ -14,6 +14,7 @@ chronik_layer(storage
     producers.c
     producers_files.c
     read.c
+    read_tail.c
     scrub.c
     space.c
     stamp.c

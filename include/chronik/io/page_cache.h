@@ -4,12 +4,12 @@
 
 #include <chronik/io/disk.h>
 
-/* Returns true if the cache has the first and the last of these bytes, and false if the file system
- * does not tell. It does not wait for a missing page, but it can block on the file's metadata,
- * such as its access time. Turn the file's read-ahead off first. */
-bool page_cache_has(const struct file *file, uint64_t at, uint64_t len);
+/* Copies the bytes if the cache has all of them. Returns `len`, -EAGAIN for a miss, or -ENOTSUP if
+ * the file system does not tell. It does not wait for a missing page, but it can block on the
+ * file's metadata. Turn the file's read-ahead off first. */
+int64_t page_cache_copy(struct file *file, void *to, size_t len, uint64_t at);
 
-/* Like disk_read(), but the result is -EAGAIN unless page_cache_has() the bytes. */
+/* Calls page_cache_copy() on a thread that no write needs. */
 void page_cache_read(struct loop *loop, struct disk_request *req, struct file *file, void *to,
                      size_t len, uint64_t at, disk_done *done);
 

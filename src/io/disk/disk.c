@@ -71,8 +71,8 @@ static int64_t run_blocking(struct disk_op *op)
         file_close(op->file);
         return 0;
     case DISK_READ:
-        if (op->only_cached && !page_cache_has(op->file, t->at, op->single.iov_len)) {
-            return -EAGAIN;
+        if (op->only_cached) {
+            return page_cache_copy(op->file, op->single.iov_base, op->single.iov_len, t->at);
         }
         /* From the start: the ring may have begun the transfer. */
         return file_readv_at(op->file, t->iov, t->n, t->at - t->moved);
@@ -122,7 +122,7 @@ static void disk_start(struct loop *loop, struct disk_op *op)
 {
     bool durable = op->file != NULL ? op->file->durable : (op->flags & FILE_DURABLE) != 0;
     op->work.loop = loop;
-    op->work.lane = durable ? LANE_DURABLE : LANE_DISK;
+    op->work.lane = durable ? LANE_DURABLE : op->only_cached ? LANE_CACHE : LANE_DISK;
     op->work.disk =
         durable ? NULL : pool_disk_of(&loop->pool, op->file != NULL ? op->file->path : op->path);
     if (loop->ring == NULL || !ring_start(loop->ring, op)) {

@@ -67,6 +67,10 @@ struct file *file_of(int fd, const char *path, unsigned flags, bool direct)
     memcpy(file->path, path, size);
     if (file->durable) {
         flock(fd, LOCK_SH | LOCK_NB); /* see dir_wait_for_writes() */
+    } else if (flags & FILE_READ) {
+        /* A new access time would make even a cached read wait for the file system's journal. The
+         * call fails for another user's file. */
+        fcntl(fd, F_SETFL, O_NOATIME);
     }
     if (direct && file_ignores_direct(fd)) {
         file_leave_direct(file);

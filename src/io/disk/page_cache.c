@@ -11,18 +11,23 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* The kernel may begin to read a page that is missing, but it does not wait for that page. */
-static bool page_cache_has_byte(const struct file *file, uint64_t at)
+static int64_t page_cache_try(const struct file *file, void *to, size_t len, uint64_t at)
 {
-    uint8_t byte;
-    const struct iovec piece = { .iov_base = &byte, .iov_len = 1 };
-    return preadv2(file->fd, &piece, 1, (off_t)at, RWF_NOWAIT) == 1;
+    const struct iovec piece = { .iov_base = to, .iov_len = len };
+    ssize_t got = preadv2(file->fd, &piece, 1, (off_t)at, RWF_NOWAIT);
+    if (got < 0 && errno == ENOTSUP) {
+        return -ENOTSUP;
+    }
+    return got == (ssize_t)len ? got : -EAGAIN;
 }
 
-/* cachestat(2) and mincore(2) would be exact, but systemd's filter for services permits neither. */
-bool page_cache_has(const struct file *file, uint64_t at, uint64_t len)
+/* The kernel begins to read the pages that are missing, so the first attempt asks for one byte.
+ * cachestat(2) and mincore(2) read nothing, but systemd's filter for services permits neither. */
+int64_t page_cache_copy(struct file *file, void *to, size_t len, uint64_t at)
 {
-    return len > 0 && page_cache_has_byte(file, at + len - 1) && page_cache_has_byte(file, at);
+    check(len > 0);
+    int64_t result = page_cache_try(file, to, 1, at + len - 1);
+    return result < 0 ? result : page_cache_try(file, to, len, at);
 }
 
 /* Returns true if the range is known to have no unwritten extent. */

@@ -15,8 +15,8 @@
  * cannot fill the pool. One thread does a thousand handshakes a second, and needs no lock for the
  * ticket keys (io/tls/tls_ticket.c). */
 static const unsigned CAPS[LANES] = {
-    [LANE_NAMES] = 2, [LANE_LINKS] = 1, [LANE_HANDSHAKES] = 1,       [LANE_PASSWORDS] = 1,
-    [LANE_JOB] = 4,   [LANE_DISK] = 16, [LANE_DURABLE] = UINT32_MAX,
+    [LANE_NAMES] = 2, [LANE_LINKS] = 1, [LANE_HANDSHAKES] = 1, [LANE_PASSWORDS] = 1,
+    [LANE_JOB] = 4,   [LANE_CACHE] = 2, [LANE_DISK] = 16,      [LANE_DURABLE] = UINT32_MAX,
 };
 
 /* Threads that no other lane takes. A journal that hangs holds one for each write in flight. */
@@ -37,14 +37,15 @@ void loop_reserve_threads(struct loop *loop, char *const *dirs, unsigned n_dirs,
     }
     for (unsigned i = 0; i < pool->n_disks; i++) {
         pool->disks[i].dir = mem_strdup(dirs[i]);
-        list_init(&pool->disks[i].jobs.waiting);
-        list_init(&pool->disks[i].requests.waiting);
+        for (unsigned lane = 0; lane < LANES; lane++) {
+            list_init(&pool->disks[i].lanes[lane].waiting);
+        }
         list_init(&pool->disks[i].ring.waiting);
     }
     unsigned threads = DURABLE_THREADS + DURABLE_THREADS_PER_DISK * pool->n_disks + network_threads;
     pool->network_threads = network_threads;
     for (unsigned lane = 0; lane < LANES; lane++) {
-        bool is_shared = lane == LANE_JOB || lane == LANE_DISK;
+        bool is_shared = lane == LANE_JOB || lane == LANE_CACHE || lane == LANE_DISK;
         pool->caps[lane] = CAPS[lane] * (is_shared ? pool->n_disks + 1 : 1);
         threads += lane != LANE_DURABLE ? pool->caps[lane] : 0;
     }
@@ -88,7 +89,7 @@ struct work *lane_share_next(struct lane_share *share)
 
 static struct lane_share *pool_share_of(const struct work *work)
 {
-    return work->lane == LANE_JOB ? &work->disk->jobs : &work->disk->requests;
+    return &work->disk->lanes[work->lane];
 }
 
 /* ---- lanes ------------------------------------------------------------------------------------*/

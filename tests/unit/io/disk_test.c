@@ -263,9 +263,10 @@ static void a_write_may_go_past_the_page_cache(void **state)
     }
     assert_int_equal(AWAIT(c, disk_read, file, back, ALL, 0), ALL);
     assert_memory_equal(back, expected, ALL);
-    if (page_cache_has(file, 0, 1)) { /* Linux tells */
-        assert_true(page_cache_has(file, 1, ALL - 1));
-        assert_false(page_cache_has(file, 1, MIB(4)));
+    if (page_cache_copy(file, back, 1, 0) != -ENOTSUP) {
+        assert_int_equal(AWAIT(c, page_cache_read, file, back, ALL - 1, 1), ALL - 1);
+        assert_memory_equal(back, expected + 1, ALL - 1);
+        assert_int_equal(AWAIT(c, page_cache_read, file, back, ALL, 1), -EAGAIN);
     }
     disk_close(c->loop, file);
     free(expected);

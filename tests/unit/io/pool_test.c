@@ -5,6 +5,7 @@
 #include "io/internal.h"
 
 #include <chronik/io/disk.h>
+#include <chronik/io/page_cache.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -82,6 +83,45 @@ static void a_disk_that_hangs_holds_up_nothing_else(void **state)
     test_dir_remove(dirs[1]);
 }
 
+static void read_ended(struct disk_request *req, int64_t result)
+{
+    assert_true(result == 1 || result == -ENOTSUP);
+    call_ended(container_of(req, struct call, req));
+}
+
+static void a_cached_read_waits_for_no_other_request(void **state)
+{
+    static struct call hanging[2 * N_HANGING];
+    char *dir = test_dir(), byte;
+    char *fifo = mem_sprintf("%s/fifo", dir), *sound = mem_sprintf("%s/file", dir);
+    struct loop *loop;
+    struct wait for_hanging, for_read;
+    struct call read = { .wait = &for_read };
+    (void)state;
+    assert_int_equal(mkfifo(fifo, 0600), 0);
+    assert_int_equal(file_replace(sound, bytes_of("x", 1)), 0);
+    assert_int_equal(file_open(sound, FILE_READ, &read.file), 0);
+    assert_true(fcntl(read.file->fd, F_GETFL) & O_NOATIME);
+    assert_int_equal(loop_new(LOOP_THREADS, &loop), 0);
+
+    wait_for(&for_hanging, loop, countof(hanging));
+    for (size_t i = 0; i < N_HANGING; i++) {
+        open_twice(loop, &hanging[2 * i], fifo, &for_hanging);
+    }
+    wait_for(&for_read, loop, 1);
+    page_cache_read(loop, &read.req, read.file, &byte, 1, 0, read_ended);
+    loop_run(loop);
+    assert_int_equal(for_hanging.pending, countof(hanging));
+
+    int writer = open(fifo, O_RDWR);
+    loop_run(loop);
+    close(writer);
+    loop_free(loop);
+    free(fifo);
+    free(sound);
+    test_dir_remove(dir);
+}
+
 static void a_path_is_on_the_disk_of_its_directory(void **state)
 {
     char first[] = "/disk/1", second[] = "/disk/10";
@@ -119,6 +159,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_disk_that_hangs_holds_up_nothing_else, &threads),
         cmocka_unit_test_prestate(a_disk_that_hangs_holds_up_nothing_else, &any),
+        cmocka_unit_test(a_cached_read_waits_for_no_other_request),
         cmocka_unit_test(a_path_is_on_the_disk_of_its_directory),
         cmocka_unit_test(the_lanes_of_sixty_disks_fit_into_the_largest_pool),
     };

@@ -21,7 +21,7 @@ target_link_options(storage-depth_test PRIVATE
 target_link_options(storage-write_back_test PRIVATE -Wl,--wrap=disk_write_past_cache)
 target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
-target_link_options(storage-read_test PRIVATE -Wl,--wrap=page_cache_has,--wrap=disk_read)
+target_link_options(storage-read_test PRIVATE -Wl,--wrap=page_cache_copy,--wrap=disk_read)
 target_link_options(storage-reclaim_test PRIVATE
                     -Wl,--wrap=file_truncate,--wrap=dir_sync,--wrap=file_remove)
 target_link_options(storage-snapshots_test PRIVATE -Wl,--wrap=file_replace)

@@ -3,6 +3,8 @@
 
 #include "storage/internal.h"
 
+#include <chronik/io/page_cache.h>
+
 enum { BATCHES = 60, RECORDS = 5 };
 
 static const struct log_config SMALL = {
@@ -111,15 +113,14 @@ static void a_read_goes_on_from_segments_into_the_tail(void **state)
 }
 
 static bool all_is_cached;
+static int miss_result = -EAGAIN;
 
-bool __wrap_page_cache_has(const struct file *file, uint64_t at, uint64_t len);
-bool __wrap_page_cache_has(const struct file *file, uint64_t at, uint64_t len)
+__typeof__(page_cache_copy) __wrap_page_cache_copy;
+
+int64_t __wrap_page_cache_copy(struct file *file, void *to, size_t len, uint64_t at)
 {
-    (void)file;
-    (void)at;
-    (void)len;
     check(gettid() != getpid()); /* the real call can block the loop */
-    return all_is_cached;
+    return all_is_cached ? file_read_at(file, to, len, at) : miss_result;
 }
 
 /* Others make small writes, and the window is as small as can be. */
@@ -247,6 +248,9 @@ static void only_an_idle_store_reads_ahead(void **state)
     restart(fx);
     continue_reading(fx, &read);
     assert_true(continue_reading(fx, &read) > 2 * read.max_bytes);
+    miss_result = -ENOTSUP;
+    assert_in_range(continue_reading(fx, &read), 1, read.max_bytes);
+    miss_result = -EAGAIN;
     fx->store->governor.small.last_ns = UINT64_MAX / 2;
     assert_in_range(continue_reading(fx, &read), 1, read.max_bytes);
     fixture_close(fx);
