@@ -285,6 +285,7 @@ int log_append(struct log *log, struct log_append *append)
         return error;
     }
     direct_count_append(store, rest.len);
+    governor_append(&store->governor, loop_now_ns(store->loop));
     append->base_offset = -1;
     while (rest.len > 0) {
         struct batch b;

@@ -10,8 +10,9 @@
  * that it has limited a step.
  *
  * A delay that the window does not cause, such as a busy processor or another program's I/O, is as
- * likely to hit either step, so it cannot close the window. Nothing but the window's size outlasts
- * a trial, and a trial changes that size by at most a half.
+ * likely to hit either step, so it cannot close the window. So that such delays do not inflate
+ * the window either, the shorter of the last two quiet steps counts. A trial changes the window by
+ * at most a half.
  *
  * A read of a bad sector can take many seconds. If no read has ended for WINDOW_HANG_NS, there are
  * no trials, and writes have the whole window to themselves.
@@ -54,6 +55,7 @@ struct disk_window {
         uint64_t loaded_ns;           /* the time of the first step */
         uint64_t slack;               /* the factor of the window when the first step began */
         uint64_t due_bytes;           /* of steps until the next trial, divided by their slack */
+        uint64_t last_quiet_ns;       /* the time of the previous trial's quiet step */
     } trial;
 };
 
@@ -63,8 +65,8 @@ void disk_window_init(struct disk_window *window, uint64_t least, uint64_t most)
 /* Queues a step. One that `continues` a transfer goes first, so that transfers end one by one. */
 void disk_window_add(struct disk_window *window, struct disk_step *step, bool continues);
 
-/* Begins the waiting steps that fit. Call it after adding or ending steps. `is_idle`: the store has
- * no small appends. */
+/* Begins the waiting steps that fit. Call it after adding or ending steps. `is_idle`: see
+ * governor_is_idle(). */
 void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns);
 
 void disk_window_end(struct disk_window *window, const struct disk_step *step, uint64_t now_ns);

@@ -5,7 +5,7 @@
 #include <chronik/base/bytes.h>
 
 #define SMALL_BYTES KIB(64)           /* longer journal writes say little about latency */
-#define IDLE_NS     (200 * NS_PER_MS) /* since the last small append: there are none */
+#define IDLE_NS     (200 * NS_PER_MS) /* since the last append or read: there are none */
 
 enum { SMALL_SAMPLES = 16 }; /* small writes that give a usable mean */
 
@@ -21,7 +21,12 @@ void governor_init(struct governor *g, uint64_t least_bytes, uint64_t most_bytes
     disk_window_init(&g->window, least_bytes, most_bytes);
 }
 
-/* ---- small appends ----------------------------------------------------------------------------*/
+/* ---- appends ----------------------------------------------------------------------------------*/
+
+void governor_append(struct governor *g, uint64_t now_ns)
+{
+    g->appended_ns = now_ns;
+}
 
 void governor_small_append(struct governor *g, uint64_t lsn, uint64_t now_ns)
 {
@@ -56,23 +61,37 @@ void governor_journal_wrote(struct governor *g, uint64_t bytes, uint64_t ns)
     }
 }
 
+bool governor_has_read_since(const struct governor *g, uint64_t since_ns)
+{
+    return g->window.in_flight[IO_SEGMENT_READS] > 0 || g->window.read_moved_ns > since_ns;
+}
+
+/* The batches of a producer that waits behind reads grow until they are no longer small. So reads
+ * yield to appends of any size. */
 bool governor_is_idle(const struct governor *g, uint64_t now_ns)
 {
-    return g->small.lsn == 0 && now_ns > g->small.last_ns + IDLE_NS;
+    uint64_t since_ns = now_ns - min_u64(now_ns, IDLE_NS);
+    bool reads_compete = g->appended_ns > since_ns && governor_has_read_since(g, since_ns);
+    return g->small.lsn == 0 && g->small.last_ns < since_ns && !reads_compete;
 }
 
 /* ---- segment writes ---------------------------------------------------------------------------*/
 
 /* A long wait for the window makes the disk count as slow. */
+static uint64_t governor_write_limit(const struct governor *g)
+{
+    return g->window.bytes * 2 * WINDOW_IDLE_SLACK;
+}
+
 bool governor_admits_write(const struct governor *g)
 {
-    return g->write_bytes < min_u64(g->window.bytes * 2 * WINDOW_IDLE_SLACK, g->window.most);
+    return g->write_bytes < min_u64(governor_write_limit(g), g->window.most);
 }
 
 void governor_begin_write(struct governor *g, uint64_t bytes)
 {
     g->write_bytes += bytes;
-    g->window.has_limited |= !governor_admits_write(g);
+    g->window.has_limited |= g->write_bytes >= governor_write_limit(g);
 }
 
 void governor_end_write(struct governor *g, uint64_t bytes)

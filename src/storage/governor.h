@@ -20,6 +20,7 @@ struct latency_sum {
 struct governor {
     struct disk_window window;
     uint64_t write_bytes; /* of the segment writes that have begun, until they are synced */
+    uint64_t appended_ns; /* when the last append of any size arrived */
     struct {
         uint64_t lsn;      /* of the last one, until it is durable; then 0 */
         uint64_t last_ns;  /* when the last one arrived or became durable */
@@ -39,6 +40,9 @@ void governor_init(struct governor *g, uint64_t least_bytes, uint64_t most_bytes
 
 /* ---- measurements -----------------------------------------------------------------------------*/
 
+/* An append of any size has arrived. */
+void governor_append(struct governor *g, uint64_t now_ns);
+
 /* A small append has arrived, and will be durable with journal group `lsn`. */
 void governor_small_append(struct governor *g, uint64_t lsn, uint64_t now_ns);
 
@@ -54,7 +58,11 @@ void governor_end_write(struct governor *g, uint64_t bytes);
 
 /* ---- decisions --------------------------------------------------------------------------------*/
 
-/* Returns true if there has been no small append for a while, so that no I/O has to yield. */
+/* Returns true if a read of a segment has used the device since that time. */
+bool governor_has_read_since(const struct governor *g, uint64_t since_ns);
+
+/* Returns true if no I/O has to yield: for a while, there has been no small append, and no read
+ * beside any append. */
 bool governor_is_idle(const struct governor *g, uint64_t now_ns);
 
 /* Returns true if another segment write may begin. One always may. */

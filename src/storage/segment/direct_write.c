@@ -82,6 +82,9 @@ void direct_journal_wrote(struct store *store, uint64_t ns)
         journal_in_flight(store->journal) < direct_much(store)) {
         return;
     }
+    if (governor_has_read_since(&store->governor, now_ns - ns) && !write_back_is_behind(store)) {
+        return; /* the queue consists of reads, and a direct append would pass it several times */
+    }
     bool is_again = now_ns < direct->overloaded_until_ns + NS_PER_S;
     direct->overloaded_ns = is_again ? min_u64(4 * direct->overloaded_ns, OVERLOADED_MAX_NS) : 0;
     direct->overloaded_ns = max_u64(direct->overloaded_ns, OVERLOADED_MIN_NS);

@@ -138,6 +138,15 @@ static void only_an_overload_that_returns_at_once_has_a_lasting_effect(void **st
     fixture_close(fx);
 }
 
+static void a_queue_of_reads_is_no_overload(void **state)
+{
+    struct fixture *fx = *state;
+    begin_log(fx);
+    fx->store->governor.window.read_moved_ns = loop_now_ns(fx->loop);
+    assert_int_equal(overload(fx, 2 * NS_PER_S), 0);
+    fixture_close(fx);
+}
+
 /* Under a steady load, some append always queues behind a direct write. */
 static void queued_appends_return_to_the_journal_after_an_overload(void **state)
 {
@@ -588,6 +597,7 @@ int main(void)
         BOTH_BACKENDS(smaller_batches_are_written_once_when_many_are_under_way),
         BOTH_BACKENDS(an_overloaded_disk_is_spared_the_second_copy),
         BOTH_BACKENDS(only_an_overload_that_returns_at_once_has_a_lasting_effect),
+        BOTH_BACKENDS(a_queue_of_reads_is_no_overload),
         BOTH_BACKENDS(queued_appends_return_to_the_journal_after_an_overload),
         BOTH_BACKENDS(small_appends_pass_what_the_journal_would_carry),
         BOTH_BACKENDS(small_appends_find_room_beside_large_ones),

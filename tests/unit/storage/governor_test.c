@@ -27,6 +27,7 @@ static void writes_stay_within_their_memory(void **state)
     assert_true(governor_admits_write(&g));
     governor_begin_write(&g, 1);
     assert_false(governor_admits_write(&g));
+    assert_false(g.window.has_limited); /* a larger window would not help */
     governor_end_write(&g, 1);
     assert_true(governor_admits_write(&g));
 }
@@ -68,6 +69,19 @@ static void a_small_append_counts_until_it_is_durable(void **state)
     assert_false(governor_is_idle(&g, now));
     governor_durable(&g, 8, now);
     assert_false(governor_is_idle(&g, now + 100 * NS_PER_MS));
+    assert_true(governor_is_idle(&g, now + NS_PER_S));
+}
+
+static void reads_yield_to_large_appends(void **state)
+{
+    struct governor g = quiet_at(NS_PER_MS);
+    uint64_t now = 10 * NS_PER_S;
+    (void)state;
+    governor_append(&g, now);
+    assert_true(governor_is_idle(&g, now));
+    g.window.read_moved_ns = now - NS_PER_MS;
+    assert_false(governor_is_idle(&g, now));
+    g.window.in_flight[IO_SEGMENT_READS] = 1;
     assert_true(governor_is_idle(&g, now + NS_PER_S));
 }
 
@@ -138,6 +152,7 @@ int main(void)
         cmocka_unit_test(a_slow_disk_has_fewer_writes_waiting),
         cmocka_unit_test(latency_beside_segment_io_is_not_the_quiet_latency),
         cmocka_unit_test(a_small_append_counts_until_it_is_durable),
+        cmocka_unit_test(reads_yield_to_large_appends),
         cmocka_unit_test(copies_slow_down_while_small_writes_are_slow),
         cmocka_unit_test(copies_are_fast_where_no_client_writes),
         cmocka_unit_test(a_new_node_learns_what_its_disk_can),
