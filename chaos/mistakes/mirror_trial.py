@@ -168,7 +168,7 @@ def next_steps(side: Side, is_impatient: bool) -> dict[str, str | None]:
         follows = row["state"] == "mirroring" and row["lag"] == 0 and "promote" in row["next"]
         if row["state"] == "stopped" or (follows and not is_read_only):
             continue
-        command = row["next"].partition("chronikctl ")[2].partition(";")[0]
+        command = (row["commands"] or [""])[0].removeprefix("chronikctl ")
         if row["problem"] == "mirror-source-rewound":  # no step has newer disks
             command = command.replace("resume", "recopy", 1)
         is_drastic = "failover" in command and row["state"] != "failed"

@@ -30,21 +30,6 @@ static void remedy_put_nodes(const struct problem_subject *subjects, size_t n, s
     buf_release(&ids);
 }
 
-/* A name without wildcards is compared literally, so its backslashes need no escape. */
-static void remedy_put_glob(struct text name, struct buf *out)
-{
-    bool has_wildcard = false;
-    for (size_t i = 0; i < name.len; i++) {
-        has_wildcard |= strchr("*?[", name.data[i]) != NULL;
-    }
-    for (size_t i = 0; i < name.len; i++) {
-        if (has_wildcard && strchr("*?[\\", name.data[i]) != NULL) {
-            buf_put_u8(out, '\\');
-        }
-        buf_put_u8(out, (uint8_t)name.data[i]);
-    }
-}
-
 /* Replaces the variables without quoting. Returns false if the value is missing. */
 static bool remedy_expand(struct text pattern, const struct problem_subject *subjects, size_t n,
                           struct buf *out)
@@ -64,8 +49,6 @@ static bool remedy_expand(struct text pattern, const struct problem_subject *sub
             is_complete = false;
         } else if (text_is(name, "value")) {
             buf_put(out, subjects->value.data, subjects->value.len);
-        } else if (text_is(name, "glob")) {
-            remedy_put_glob(subjects->value, out);
         } else if (text_is(name, "end")) {
             text_put_i64(subjects->end, out);
         } else {

@@ -6,7 +6,6 @@
  *   {topics}                 the topics, as words of a command
  *   {path}, {value}, {end}   those of the first subject
  *   {node}                   the id of its node
- *   {glob}                   its value, for a command that takes wildcards
  *
  * In a command, names are quoted for a shell, and operands that look like flags move behind "--".
  * A missing topic or value becomes TOPIC or NAME, and the command is then only in the sentence. */

@@ -25,12 +25,12 @@ static void a_name_stays_one_word_of_one_command(void **state)
         { "`x` {end} $y", "seek '`x` {end} $y' --yes" },
         { "a\nb\xff", "seek $'a\\012b\\377' --yes" },
         { "--all", "seek --yes -- --all" },
-        { "g[1]*", "seek 'g\\[1]\\*' --yes" },
+        { "g[1]*", "seek 'g[1]*' --yes" },
         { "a\\b", "seek 'a\\b' --yes" },
     };
     for (size_t i = 0; i < countof(CASES); i++) {
         struct remedy remedy =
-            REMEDY("run: `seek {glob} --yes`", &arena, .value = text_of(CASES[i][0]));
+            REMEDY("run: `seek {value} --yes`", &arena, .value = text_of(CASES[i][0]));
         assert_commands(remedy, CASES[i][1]);
         assert_string_equal(remedy.text.data + strlen("run: "), CASES[i][1]);
     }

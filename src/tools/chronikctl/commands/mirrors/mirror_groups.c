@@ -171,7 +171,7 @@ static bool advise_group_cause(const struct mirror_view *view,
         buf_printf(out, "a newer chronikctl shows the cause");
         return false;
     }
-    *command = REMEDY("`chronikctl group forget {glob} --topic {path}`", &view->ctl->admin.arena,
+    *command = REMEDY("`chronikctl group forget {value} --topic {path}`", &view->ctl->admin.arena,
                       .value = group->name, .path = group->topic);
     return true;
 }

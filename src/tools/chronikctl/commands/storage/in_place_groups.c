@@ -84,7 +84,7 @@ static struct remedy in_place_remedy(const struct reader_table *table, int64_t o
     struct arena *arena = &table->undo->ctl->admin.arena;
     struct text partition =
         arena_printf(arena, "%s:%d", table->undo->topic->name, table->reader->partition);
-    return REMEDY("`chronikctl group seek {glob} --topic {path} --to {end} --yes`", arena,
+    return REMEDY("`chronikctl group seek {value} --topic {path} --to {end} --yes`", arena,
                   .value = table->reader->group, .path = partition, .end = offset);
 }
 
