@@ -21,12 +21,13 @@ static int64_t page_cache_try(const struct file *file, void *to, size_t len, uin
     return got == (ssize_t)len ? got : -EAGAIN;
 }
 
-/* The kernel begins to read the pages that are missing, so the first attempt asks for one byte.
+/* The kernel begins to read the pages that are missing, so the first attempts ask for one byte.
  * cachestat(2) and mincore(2) read nothing, but systemd's filter for services permits neither. */
 int64_t page_cache_copy(struct file *file, void *to, size_t len, uint64_t at)
 {
     check(len > 0);
     int64_t result = page_cache_try(file, to, 1, at + len - 1);
+    result = result < 0 ? result : page_cache_try(file, to, 1, at);
     return result < 0 ? result : page_cache_try(file, to, len, at);
 }
 
