@@ -109,9 +109,13 @@ class Nodes(contextlib.ExitStack):
 
     def is_freeing_files(self):
         """chronikd shortens a large segment after it has removed the name."""
-        return any(os.path.realpath(link).endswith(".log (deleted)")
-                   for node in self.nodes if isinstance(node, Chronikd)
-                   for link in pathlib.Path(f"/proc/{node.pid()}/fd").iterdir())
+        links = [link for node in self.nodes if isinstance(node, Chronikd)
+                 for link in pathlib.Path(f"/proc/{node.pid()}/fd").iterdir()]
+        for link in links:
+            with contextlib.suppress(FileNotFoundError):  # the node has just closed it
+                if os.readlink(link).endswith(".log (deleted)"):
+                    return True
+        return False
 
     def files(self, topic):
         return [pathlib.Path(folder, name) for data in self.data
