@@ -10,7 +10,6 @@ void disk_window_init(struct disk_window *window, uint64_t least, uint64_t most)
     check(least > 0 && least <= most);
     *window =
         (struct disk_window){ .bytes = min_u64(2 * least, most), .least = least, .most = most };
-    window->trial.last_quiet_ns = UINT64_MAX;
     for (enum io_class io = 0; io < IO_CLASSES; io++) {
         list_init(&window->waiting[io]);
     }
@@ -124,8 +123,7 @@ void disk_window_end(struct disk_window *window, const struct disk_step *step, u
         window->trial.loaded_ns = took_ns;
         window->trial.phase = TRIAL_DRAINED;
     } else {
-        disk_window_adjust(window, min_u64(took_ns, window->trial.last_quiet_ns));
-        window->trial.last_quiet_ns = took_ns;
+        disk_window_adjust(window, took_ns);
         window->trial.phase = TRIAL_NONE;
     }
 }

@@ -10,9 +10,8 @@
  * that it has limited a step.
  *
  * A delay that the window does not cause, such as a busy processor or another program's I/O, is as
- * likely to hit either step, so it cannot close the window. So that such delays do not inflate
- * the window either, the shorter of the last two quiet steps counts. A trial changes the window by
- * at most a half.
+ * likely to hit either step, so it cannot close the window. Nothing but the window's size outlasts
+ * a trial, and a trial changes that size by at most a half.
  *
  * A read of a bad sector can take many seconds. If no read has ended for WINDOW_HANG_NS, there are
  * no trials, and writes have the whole window to themselves.
@@ -55,7 +54,6 @@ struct disk_window {
         uint64_t loaded_ns;           /* the time of the first step */
         uint64_t slack;               /* the factor of the window when the first step began */
         uint64_t due_bytes;           /* of steps until the next trial, divided by their slack */
-        uint64_t last_quiet_ns;       /* the time of the previous trial's quiet step */
     } trial;
 };
 
