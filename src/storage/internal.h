@@ -375,7 +375,7 @@ struct log_key {
     int32_t partition;
 };
 
-/* Returns true if there are no small appends, so that no I/O has to yield to them. */
+/* Returns true if no I/O has to yield to appends: see governor_is_idle(). */
 static inline bool store_is_alone(const struct store *store)
 {
     return governor_is_idle(&store->governor, loop_now_ns(store->loop));
