@@ -7,6 +7,7 @@
 #include "coord/share_partition/manager.h"
 #include "coord/share_state/share_coordinator.h"
 #include "meta/image/internal.h"
+#include "storage/internal.h"
 
 #include <chronik/base/metric.h>
 
@@ -303,16 +304,25 @@ static void a_fetch_that_a_limit_stops_does_not_wait_for_min_bytes(void **state)
 
 /* ---- bounds -----------------------------------------------------------------------------------*/
 
-/* Each available record has 64 KiB, and keeps a read of almost 1 MiB in memory. */
+static uint64_t bytes_read(void)
+{
+    const struct store *store = fixture.fx.nodes[1].store;
+    return store->stats.tail_read_bytes + store->stats.segment_read_bytes;
+}
+
+/* Each available record has 64 KiB, and keeps a read in memory. A read has almost 1 MiB, unless the
+ * disk window shortens it. */
 static void a_response_refers_to_about_16_mib_of_reads(void **state)
 {
-    enum { N = 22, STEP = 16 };
+    enum { N = 48, STEP = 16 };
     (void)state;
     put(N * STEP, 1, KIB(64));
     store_scattered(N, STEP);
-    int64_t n = fetch(500, 1000);
-    assert_in_range(n, 16, N - 1);
-    assert_int_equal(fetch(500, 1000), N - n);
+    for (int64_t left = N; left != 0;) {
+        uint64_t before = bytes_read();
+        left -= fetch(500, 1000);
+        assert_in_range(bytes_read() - before, left != 0 ? MIB(16) : 1, MIB(17));
+    }
 }
 
 static bool is_starved(struct replica_fixture *fx)
