@@ -6,6 +6,7 @@ and those that had each symptom. Kafka's results are saved, so the comparison ne
 import itertools
 import json
 import pathlib
+import re
 from collections import Counter
 
 import kafka_jars
@@ -92,12 +93,14 @@ def broken_promises(results):
             for name, cell in cells.items() if name in STRICT_SITUATIONS and text_of(cell) != "ok"]
 
 
-def table(results, clients, checks):
+def table(results, clients, checks, has_counts=True):
     """Returns Markdown in which clients with the same outcomes share a row."""
     names = [name for name, _ in checks]
     lines, rows = ["| | %s |" % " | ".join(names), "|---" * (len(names) + 1) + "|"], {}
     for client in clients:
         cells = " | ".join(text_of(cell_of(results, client, name)) for name in names)
+        if not has_counts:
+            cells = re.sub(r"\(\d+/\d+\)", "(some)", cells)
         library = client.name.rstrip(" .0123456789")  # An old client's name ends in its version.
         rows.setdefault(cells, []).append("%s %s" % (library, client.version))
     lines += ["| %s | %s |" % ("<br>".join(alike), cells) for cells, alike in rows.items()]
