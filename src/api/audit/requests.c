@@ -199,7 +199,8 @@ static void audit_hold_ended(struct audit_wait *wait, bool is_committed)
     audit_release_response(container_of(wait, struct audit_hold, wait)->request, is_committed);
 }
 
-bool audit_end(struct request *request, enum request_outcome outcome)
+/* Returns true if request_finish() is called again for the request. */
+static bool audit_record(struct request *request, enum request_outcome outcome)
 {
     unsigned flags = request->audit.flags;
     struct audit_report report = {
@@ -212,13 +213,7 @@ bool audit_end(struct request *request, enum request_outcome outcome)
         .is_abandoned = outcome != REQUEST_REPLY,
     };
     const struct audit_row *row = audit_row_of(request);
-    check(row != NULL);
-    request->audit.is_watched = false;
-    if (request->whole != NULL) {
-        request->whole->audit.is_split = true;
-    } else if (request->audit.is_split) {
-        return false;
-    }
+    check(row != NULL && !request->audit.is_watched);
     if (report.records || report.logs) {
         report.event = audit_event_of(request);
         row->describe(&report, request->body, request->reply);
@@ -238,5 +233,37 @@ bool audit_end(struct request *request, enum request_outcome outcome)
     request->cancel = request->hurry = NULL; /* a node that stops still sends this response */
     audit_wait(request->api, &hold->wait,
                (flags & AUDIT_REPAIRS) != 0 ? AUDIT_REPAIR_WAIT_S : AUDIT_WAIT_S, audit_hold_ended);
+    return true;
+}
+
+struct audit_part {
+    struct loop_task task;
+    struct request *request;
+    enum request_outcome outcome;
+};
+
+static void audit_record_part(struct loop_task *task)
+{
+    const struct audit_part *part = container_of(task, struct audit_part, task);
+    struct loop *loop = part->request->api->loop;
+    loop_spend(loop, loop_budget(loop));
+    if (!audit_record(part->request, part->outcome)) {
+        request_finish(part->request, part->outcome);
+    }
+}
+
+bool audit_end(struct request *request, enum request_outcome outcome)
+{
+    request->audit.is_watched = false;
+    if (request->whole == NULL) {
+        return !request->audit.is_split && audit_record(request, outcome);
+    }
+    /* One sync can end any number of parts, so each part is recorded in a turn of its own. */
+    struct audit_part *part = request_alloc(request, 1, sizeof *part);
+    *part = (struct audit_part){ .request = request, .outcome = outcome };
+    request->whole->audit.is_split = true;
+    request->cancel = request->hurry = NULL;
+    loop_task_init(&part->task, audit_record_part);
+    api_later(request->api, &part->task);
     return true;
 }

@@ -142,6 +142,41 @@ static void a_stalled_node_sends_the_responses_that_wait(struct node *node, stru
     check(is_created);
 }
 
+static void note_markers(void *is_written, const void *response)
+{
+    const struct write_txn_markers_response *in = response;
+    check(in != NULL && in->markers->topics->partitions->error == KAFKA_NONE);
+    *(bool *)is_written = true;
+}
+
+/* The request has at least 20 parts, and all of them wait for the disk. */
+static void parts_that_end_together_are_recorded_in_separate_turns(struct node *node,
+                                                                   struct client *client)
+{
+    static int32_t partitions[2000];
+    const struct audit_writer *audit = &node->broker->api.audit;
+    struct write_txn_markers_request_topic topic = { text_of("stalled"), partitions,
+                                                     countof(partitions) };
+    struct write_txn_markers_request_marker marker = { .topics = &topic, .n_topics = 1 };
+    const struct write_txn_markers_request request = { &marker, 1 };
+    uint64_t total = 0, most_in_a_turn = 0;
+    bool is_written = false;
+    node->machine.drive.mounts[0].hangs_until_ns = world->now_ns + NS_PER_S / 2;
+    struct machine *was = machine_enter(client->machine);
+    client_ask(client, 0, &wire_write_txn_markers, 1, &request, 10 * NS_PER_S, note_markers,
+               &is_written);
+    machine_leave(was);
+    while (!is_written) {
+        uint64_t before = audit->committed_len + audit->queue.len;
+        world_run(world->now_ns + 1000);
+        uint64_t added = audit->committed_len + audit->queue.len - before;
+        most_in_a_turn = max_u64(most_in_a_turn, added);
+        total += added;
+    }
+    check(audit->queue.len == 0 && total > countof(partitions) * strlen("partition=0"));
+    check(most_in_a_turn <= total / 5);
+}
+
 static void note_timeout(struct audit_wait *wait, bool is_committed)
 {
     (void)wait;
@@ -214,6 +249,7 @@ int main(void)
     a_wait_for_an_unwritten_event_times_out(&node);
     client_init(&client, client_machine("c1"), 1);
     a_stalled_node_sends_the_responses_that_wait(&node, &client);
+    parts_that_end_together_are_recorded_in_separate_turns(&node, &client);
     a_node_that_stops_sends_the_responses_that_wait(&node, &client);
     check(!world->failed);
     printf("passed\n");
