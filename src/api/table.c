@@ -185,7 +185,7 @@ const struct api_entry api_table[] = {
       NEEDS(CLUSTER(DESCRIBE), TOPIC(DESCRIBE), GROUP(DESCRIBE)), SHORT },
     { &wire_alter_stray, handle_alter_stray, API_PRIVATE,
       NEEDS(CLUSTER(ALTER), TOPIC(READ), TOPIC(WRITE), TOPIC(DELETE), TOPIC(ALTER_CONFIGS),
-            TOPIC(DESCRIBE), GROUP(READ), GROUP(DELETE)),
+            TOPIC(DESCRIBE), GROUP(READ)),
       SHORT },
     { &wire_describe_remote, handle_describe_remote, API_PRIVATE,
       NEEDS(CLUSTER(DESCRIBE), TOPIC(DESCRIBE)), SHORT },

@@ -182,6 +182,7 @@ static bool create_topics_reads_others(const struct create_topics_request_topic 
     for (int32_t i = 0; i < topic->n_configs; i++) {
         if (text_is(topic->configs[i].name, MOUNT_CONFIG) ||
             (text_is(topic->configs[i].name, UNDELETE_CONFIG) &&
+             !text_is(topic->configs[i].value, "true") &&
              !text_is(topic->configs[i].value, UNDELETE_LOGS))) {
             return true;
         }
@@ -210,18 +211,13 @@ static bool create_topics_restores_own(struct request *request,
     const struct image *image = meta_image(request->api->meta);
     const struct config_layers config = api_config(request->api);
     struct uuid id;
-    if (topic->n_configs != 1 || !text_is(topic->configs->name, UNDELETE_CONFIG)) {
-        return false;
-    }
-    if (text_is(topic->configs->value, "true")) {
-        return permits_kept(request, ACL_TOPIC, topic->name);
-    }
-    if (image_level(image) < LEVEL_OF_UNDOING ||
+    if (image_level(image) < LEVEL_OF_UNDOING || topic->n_configs != 1 ||
+        !text_is(topic->configs->name, UNDELETE_CONFIG) ||
         !uuid_parse(text_head(topic->configs->value, UUID_TEXT_LEN), &id)) {
         return false;
     }
     const struct image_topic *deleted = image_kept_topic(image, &id);
-    bool is_own = deleted != NULL && permits_kept(request, ACL_TOPIC, text_of(deleted->name)) &&
+    bool is_own = deleted != NULL && permits_kept(request, text_of(deleted->name)) &&
                   topic->replication_factor == -1 &&
                   (text_is(topic->name, deleted->name) ||
                    config_text(&config, SETTING_CHRONIK_TOPIC_POLICY_NAME_PATTERN).len == 0);
@@ -230,7 +226,7 @@ static bool create_topics_restores_own(struct request *request,
     }
     return is_own &&
            (!create_topics_displaces(topic) ||
-            (permits_kept(request, ACL_TOPIC, topic->name) &&
+            (permits_kept(request, topic->name) &&
              permits(request, ACL_TOPIC,
                      kept_free_displaced_name(image, &request->arena, topic->name), ACL_CREATE)));
 }

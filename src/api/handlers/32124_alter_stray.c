@@ -3,7 +3,8 @@
  *
  * A path is only compared with those of the known stray logs, and never opened as it came.
  *
- * Every action on a source needs permits_kept(). A copy also needs Write on its target. */
+ * Every action on a source needs permits_kept(). A copy also needs Write on its target. Only
+ * Alter on the cluster permits a drop, except that of hidden records. */
 #include "handlers.h"
 #include "hidden_records.h"
 
@@ -431,7 +432,7 @@ static enum kafka_error alter_stray_authorize_source(struct request *request, co
     if (name == NULL || !permits(request, ACL_TOPIC, text_of(name), ACL_DESCRIBE)) {
         return KAFKA_RESOURCE_NOT_FOUND;
     }
-    if (permits_kept(request, ACL_TOPIC, text_of(name))) {
+    if (permits_kept(request, text_of(name))) {
         return KAFKA_NONE;
     }
     enum kafka_error refused = authorize(request, ACL_TOPIC, text_of(name), ACL_READ);
@@ -440,28 +441,23 @@ static enum kafka_error alter_stray_authorize_source(struct request *request, co
 }
 
 /* `source` is the topic of the log or of the kept records; NULL: the path is unknown. */
-static enum kafka_error alter_stray_authorize(struct request *request, const char *source)
+static enum kafka_error alter_stray_authorize(struct request *request, const char *source,
+                                              bool is_log)
 {
     const struct alter_stray_request *in = request->body;
     const struct image *image = meta_image(request->api->meta);
     if (permits_cluster(request, ACL_ALTER) ||
-        (in->action == STRAY_CHECK_ROOM && permits(request, ACL_TOPIC, in->topic, ACL_WRITE)) ||
-        (in->action == STRAY_DROP_RESET && permits_kept(request, ACL_GROUP, in->topic))) {
+        (in->action == STRAY_CHECK_ROOM && permits(request, ACL_TOPIC, in->topic, ACL_WRITE))) {
         return KAFKA_NONE;
     }
     bool fills = in->action == STRAY_COPY || in->action == STRAY_SALVAGE ||
                  in->action == STRAY_HOLD || in->action == STRAY_RESERVE;
-    if (in->action == STRAY_DROP || in->action == STRAY_PEEK ||
+    bool is_hidden = !is_log && text_starts_with(in->path, STRAY_HIDDEN_PREFIX);
+    if ((in->action == STRAY_DROP && is_hidden) || in->action == STRAY_PEEK ||
         (in->action == STRAY_COMPARE && permits(request, ACL_TOPIC, in->topic, ACL_READ)) ||
         (fills && !topic_name_is_internal(in->topic) &&
          permits(request, ACL_TOPIC, in->topic, ACL_WRITE))) {
         return alter_stray_authorize_source(request, source);
-    }
-    if (in->action == STRAY_DROP_TOPIC) {
-        const struct image_topic *deleted = image_kept_topic(image, &in->topic_id);
-        /* This node may not have seen the deletion yet. */
-        deleted = deleted != NULL ? deleted : image_topic_by_id(image, &in->topic_id);
-        return alter_stray_authorize_source(request, deleted != NULL ? deleted->name : NULL);
     }
     const struct image_topic *named = image_topic(image, in->topic);
     if (in->action == STRAY_CONCLUDE && !image_topic_is_undeletion(named) &&
@@ -482,7 +478,7 @@ static enum kafka_error alter_stray_authorize(struct request *request, const cha
         }
         const struct image_topic *deleted = image_kept_topic(image, &target->restored_from);
         if (deleted != NULL && permits(request, ACL_TOPIC, text_of(target->name), ACL_WRITE) &&
-            permits_kept(request, ACL_TOPIC, text_of(deleted->name))) {
+            permits_kept(request, text_of(deleted->name))) {
             return KAFKA_NONE;
         }
     }
@@ -505,9 +501,8 @@ void handle_alter_stray(struct request *request)
     }
     struct partition *hidden = hidden_records_at(request, in->path);
     const struct partition *source = hidden != NULL ? hidden : alter_stray_find_range(request);
-    enum kafka_error refused = alter_stray_authorize(request, dir != NULL      ? dir->topic
-                                                              : source != NULL ? source->topic->name
-                                                                               : NULL);
+    const char *topic = dir != NULL ? dir->topic : source != NULL ? source->topic->name : NULL;
+    enum kafka_error refused = alter_stray_authorize(request, topic, dir != NULL);
     if (refused != KAFKA_NONE) {
         alter_stray_reply(request, refused);
     } else if (in->action == STRAY_OPEN_TOPIC || in->action == STRAY_DROP_TOPIC) {

@@ -186,13 +186,13 @@ struct text api_share_message(struct text message, enum kafka_error error);
 struct transactions *api_transactions(struct request *request, struct text id,
                                       enum acl_operation operation, enum kafka_error *ret_error);
 
-/* Returns true if the client may restore, hold and drop the kept data of a topic or a group. Read
- * alone would show records that the owner has withdrawn, and Delete alone would let every client
- * that can make a mistake also end its grace period. */
-static inline bool permits_kept(struct request *request, enum acl_type type, struct text name)
+/* Returns true if the client may restore and hold a topic's kept data, and drop its hidden records.
+ * Read alone would show records that the owner has withdrawn, and Delete alone would let every
+ * client that can make a mistake also end its grace period. */
+static inline bool permits_kept(struct request *request, struct text topic)
 {
-    return permits_cluster(request, ACL_ALTER) ||
-           (permits(request, type, name, ACL_READ) && permits(request, type, name, ACL_DELETE));
+    return permits_cluster(request, ACL_ALTER) || (permits(request, ACL_TOPIC, topic, ACL_READ) &&
+                                                   permits(request, ACL_TOPIC, topic, ACL_DELETE));
 }
 
 /* Returns true if the cluster's level has transactions. */

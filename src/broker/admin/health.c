@@ -100,6 +100,11 @@ bool health_may_name(const struct health_report *report, const char *topic)
            permits(report->request, ACL_TOPIC, text_of(topic), ACL_DESCRIBE);
 }
 
+bool health_covers(const struct health_report *report, const char *topic)
+{
+    return report->request == NULL || health_may_name(report, topic);
+}
+
 const char *health_duration(struct arena *arena, double seconds)
 {
     static const struct {

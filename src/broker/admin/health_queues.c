@@ -41,7 +41,7 @@ static bool queues_check_topic(struct health_report *report, const char *name,
         fault = "is compacted";
         advice = ADVICE_KEEP_LETTERS;
     }
-    if (fault == NULL || !health_may_name(report, name)) {
+    if (fault == NULL || !health_covers(report, name)) {
         return false;
     }
     health_warn(

@@ -50,6 +50,10 @@ void health_pass(struct health_report *report, struct text message);
 /* Returns true if the reader of the report may learn the topic's name. */
 bool health_may_name(const struct health_report *report, const char *topic);
 
+/* Returns true if the report includes a note that cannot do without the topic's name. The metrics
+ * count all such notes, because they show no text. */
+bool health_covers(const struct health_report *report, const char *topic);
+
 /* "3 days", "90 minutes": the largest unit of which there are two. */
 const char *health_duration(struct arena *arena, double seconds);
 

@@ -91,7 +91,7 @@ static void health_check_unfinished_restores(struct health_report *report)
         const struct image_topic *deleted = image_kept_at(report->image, i);
         const struct image_topic *target = image_restoring_topic(report->image, deleted);
         char id[UUID_TEXT_LEN + 1];
-        if (target != NULL && health_may_name(report, target->name)) {
+        if (target != NULL && health_covers(report, target->name)) {
             struct describe_health_response_fact *fact =
                 health_about(report, PROBLEM_RESTORE_UNFINISHED);
             fact->node = -1;
@@ -108,20 +108,17 @@ static void health_check_unfinished_restores(struct health_report *report)
 /* The restores of records and of single logs have no deleted topic. */
 void health_check_restores(struct health_report *report)
 {
-    struct stray_names names = { 0 };
     for (size_t i = 0; i < image_topic_count(report->image); i++) {
         const struct image_topic *topic = image_topic_at(report->image, i);
-        if (image_topic_is_being_restored(topic) && !image_topic_is_undeletion(topic)) {
-            stray_names_add(&names, report, topic->name);
+        if (image_topic_is_being_restored(topic) && !image_topic_is_undeletion(topic) &&
+            health_covers(report, topic->name)) {
+            health_warn(
+                report, HEALTH_RESTORE_UNFINISHED,
+                arena_printf(report->arena,
+                             "%s is being restored, takes no writes yet, and may hold kept data",
+                             topic->name),
+                advice_of(ADVICE_REPEAT_RESTORE, report->arena));
         }
-    }
-    for (size_t i = 0; i < names.n; i++) {
-        health_warn(
-            report, HEALTH_RESTORE_UNFINISHED,
-            arena_printf(report->arena,
-                         "%s is being restored, takes no writes yet, and may hold kept data",
-                         names.items[i]),
-            advice_of(ADVICE_REPEAT_RESTORE, report->arena));
     }
 }
 

@@ -205,7 +205,6 @@ static const struct {
     { &wire_alter_stray, "read topic" },                 /* in tests/system/chronikctl */
     { &wire_alter_stray, "read group" },                 /* in tests/system/chronikctl */
     { &wire_alter_stray, "delete topic" },               /* in tests/system/chronikctl */
-    { &wire_alter_stray, "delete group" },               /* in tests/system/chronikctl */
     { &wire_alter_stray, "describe topic" },             /* in tests/system/chronikctl */
     { &wire_alter_stray, "alter-configs topic" },        /* in tests/system/disks */
     { &wire_describe_remote, "describe topic" },         /* in tests/system/chronikctl */

@@ -199,10 +199,12 @@ def a_reader_can_neither_copy_nor_hold_a_stray(case):
         body = b"\0" + size + path + bytes([action]) + b"\4own" + bytes(17)
         with case.cluster.connect(1) as connection:
             return struct.unpack_from(">h", wire.request(connection, 32124, 0, body), 5)[0]
-    actions = 0, 1, 2, 3, 9, 11  # copy, compare, drop, salvage, hold and reserve
+    actions = 0, 1, 3, 9, 11  # copy, compare, salvage, hold and reserve
     ctl(case, "acl", "allow", "ANONYMOUS", "read", "topic", "old")
     ctl(case, "acl", "allow", "ANONYMOUS", "describe", "cluster")
     expect_equal([send(action) for action in actions], [TOPIC_DENIED] * len(actions))
+    drops = 2, 5, 7  # of a log, a deleted topic and kept offsets
+    expect_equal([send(action) for action in drops], [CLUSTER_DENIED] * len(drops))
 
 
 def a_hole_between_the_files_of_a_stray_is_a_gap_unless_it_is_compacted(case):

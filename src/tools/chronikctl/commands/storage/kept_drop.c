@@ -38,23 +38,26 @@ static bool kept_drop_item(struct ctl *ctl, const struct kept_item *item)
     return is_dropped;
 }
 
-/* Returns false after reporting the missing rights. */
+/* Returns false after reporting the missing rights. A topic's owner may drop only hidden
+ * records. */
 static bool kept_require_drop(struct ctl *ctl, const struct kept_list *list)
 {
     struct rights needed = { .n = 0 };
-    const struct kept_item *last = NULL;
-    if (!admin_is_confined(&ctl->admin, ACL_ALTER)) {
-        return ctl_require_one(ctl, ACL_CLUSTER, TEXT_NULL, ACL_ALTER, &wire_alter_stray);
-    }
+    bool is_for_owner = admin_is_confined(&ctl->admin, ACL_ALTER);
     for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
-        if (item->is_chosen && (last == NULL || !text_equal(last->topic, item->topic) ||
-                                (last->offsets == NULL) != (item->offsets == NULL))) {
-            stray_add_owner_rights(&ctl->admin, &needed,
-                                   item->offsets != NULL ? ACL_GROUP : ACL_TOPIC, item->topic);
-            last = item;
+        if (item->is_chosen) {
+            is_for_owner &= item->offsets == NULL && item->deleted == NULL;
+            for (size_t i = 0; i < item->n_rows; i++) {
+                is_for_owner &= stray_row_is_hidden(&item->rows[i]);
+            }
+            if (is_for_owner) {
+                stray_add_owner_rights(&ctl->admin, &needed, item->topic);
+            }
         }
     }
-    return ctl_require(ctl, &needed, &wire_alter_stray);
+    return is_for_owner
+               ? ctl_require(ctl, &needed, &wire_alter_stray)
+               : ctl_require_one(ctl, ACL_CLUSTER, TEXT_NULL, ACL_ALTER, &wire_alter_stray);
 }
 
 void run_kept_drop(struct ctl *ctl)

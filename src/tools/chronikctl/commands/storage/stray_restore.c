@@ -325,7 +325,7 @@ static bool restoration_require(struct restoration *r)
     struct rights needed = { .n = 0 };
     if (admin_is_confined(admin, ACL_ALTER) &&
         (!restoration_is_series(r) || restoration_narrow(r))) {
-        stray_add_owner_rights(admin, &needed, ACL_TOPIC, r->rows->log.topic);
+        stray_add_owner_rights(admin, &needed, r->rows->log.topic);
         rights_add(admin, &needed, ACL_TOPIC, r->to.name, ACL_WRITE);
     } else {
         rights_add(admin, &needed, ACL_CLUSTER, TEXT_NULL, ACL_ALTER);

@@ -244,11 +244,10 @@ bool stray_row_has_node(struct ctl *ctl, const struct stray_row *row)
     return row->node >= 0;
 }
 
-void stray_add_owner_rights(struct admin *admin, struct rights *rights, enum acl_type type,
-                            struct text name)
+void stray_add_owner_rights(struct admin *admin, struct rights *rights, struct text topic)
 {
-    rights_add(admin, rights, type, name, ACL_READ);
-    rights_add(admin, rights, type, name, ACL_DELETE);
+    rights_add(admin, rights, ACL_TOPIC, topic, ACL_READ);
+    rights_add(admin, rights, ACL_TOPIC, topic, ACL_DELETE);
 }
 
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)

@@ -103,9 +103,8 @@ bool stray_rows_cover_names(struct ctl *ctl, const struct stray_rows *rows);
  * partition without a leader. */
 bool stray_row_has_node(struct ctl *ctl, const struct stray_row *row);
 
-/* Adds the rights that replace Alter on the cluster for the kept data of a topic or a group. */
-void stray_add_owner_rights(struct admin *admin, struct rights *rights, enum acl_type type,
-                            struct text name);
+/* Adds the rights that replace Alter on the cluster for the kept data of a topic. */
+void stray_add_owner_rights(struct admin *admin, struct rights *rights, struct text topic);
 
 /* Returns false after reporting a failure. */
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row);

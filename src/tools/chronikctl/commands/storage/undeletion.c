@@ -390,7 +390,7 @@ static bool undeletion_require(struct undeletion *u)
         is_own = false;
     }
     if (is_own) {
-        stray_add_owner_rights(admin, &needed, ACL_TOPIC, u->deleted->name);
+        stray_add_owner_rights(admin, &needed, u->deleted->name);
         rights_add(admin, &needed, ACL_TOPIC, u->to.name, ACL_WRITE);
     }
     if (is_new) {
@@ -401,7 +401,7 @@ static bool undeletion_require(struct undeletion *u)
             return false;
         }
         if (!text_equal(u->to.name, u->deleted->name)) {
-            stray_add_owner_rights(admin, &needed, ACL_TOPIC, u->to.name);
+            stray_add_owner_rights(admin, &needed, u->to.name);
         }
         rights_add(admin, &needed, ACL_TOPIC, u->to.displaced_name, ACL_CREATE);
         rights_add(admin, &needed, ACL_TOPIC, u->to.displaced_name, ACL_WRITE);
