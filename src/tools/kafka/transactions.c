@@ -1,4 +1,5 @@
 /* kafka-transactions.sh */
+#include "tools/admin/nodes.h"
 #include "tools/admin/topics.h"
 #include "tool.h"
 #include "tools/admin/requests.h"
@@ -28,7 +29,7 @@ static void transactions_list(struct kafka *k)
 {
     static const char *const HEADINGS[] = { "TransactionalId", "Coordinator", "ProducerId",
                                             "TransactionState" };
-    const struct metadata_response *cluster = topics_read_brokers(&k->admin);
+    const struct metadata_response *cluster = nodes_read_running(&k->admin);
     if (cluster == NULL) {
         return;
     }

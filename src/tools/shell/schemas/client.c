@@ -5,6 +5,7 @@
  * registry, and only as well protected as it goes to the brokers. The profile may ask for more. */
 #include "client.h"
 
+#include "tools/admin/nodes.h"
 #include "tools/admin/older_nodes.h"
 #include "tools/admin/requests.h"
 #include "tools/shell/profile_proxy.h"
@@ -49,9 +50,12 @@ static struct describe_access_response schema_ask_broker(struct schema_client *c
     struct admin *admin = &client->admin;
     struct describe_access_response older = { .registry = TEXT_NULL };
     struct text key = text_of("chronik.registry.listener");
-    const struct client_call *call =
+    struct client_call *call =
         admin_begin(admin, &wire_describe_access, 0, node, &describe_access_request_default);
     admin_wait(admin);
+    if (!nodes_await(admin, call)) { /* does not wait: another broker may have a registry */
+        return older;
+    }
     if (call->error != -EPROTONOSUPPORT) {
         const struct describe_access_response *access = admin_response(admin, call);
         return access != NULL ? *access : older;

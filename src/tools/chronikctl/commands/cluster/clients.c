@@ -2,6 +2,7 @@
  * one client are then added up over all brokers. */
 #include "clients.h"
 
+#include "tools/admin/nodes.h"
 #include "tools/admin/topics.h"
 #include "tools/shell/units.h"
 
@@ -222,7 +223,7 @@ static bool clients_use_topic(const struct ctl *ctl, const struct connection_vie
 
 void run_client_list(struct ctl *ctl)
 {
-    const struct metadata_response *metadata = topics_read_brokers(&ctl->admin);
+    const struct metadata_response *metadata = nodes_read_running(&ctl->admin);
     struct clients clients;
     if (metadata == NULL) {
         return;

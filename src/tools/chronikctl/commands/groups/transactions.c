@@ -4,6 +4,7 @@
  * earlier one has left open, and fences it: so does `abort`. */
 #include "tools/chronikctl/ctl.h"
 #include "tools/admin/hanging.h"
+#include "tools/admin/nodes.h"
 #include "tools/admin/polling.h"
 #include "tools/admin/requests.h"
 
@@ -83,10 +84,8 @@ static void txns_describe(struct ctl *ctl, const struct txns *txns)
         calls[i] =
             admin_begin_describe_transaction(&ctl->admin, txns->items[i].node, txns->items[i].id);
     }
-    admin_wait(&ctl->admin);
     for (size_t i = 0; i < txns->n; i++) {
-        const struct describe_transactions_response *response =
-            admin_response(&ctl->admin, calls[i]);
+        const struct describe_transactions_response *response = admin_finish(&ctl->admin, calls[i]);
         if (response == NULL) {
             continue;
         }
@@ -114,7 +113,7 @@ static int64_t txn_open_ms(const struct ctl *ctl, const struct txn *txn)
 
 void run_transaction_list(struct ctl *ctl)
 {
-    const struct metadata_response *metadata = topics_read_brokers(&ctl->admin);
+    const struct metadata_response *metadata = nodes_read_running(&ctl->admin);
     struct txns txns;
     if (metadata == NULL) {
         return;
@@ -251,7 +250,7 @@ static struct hanging_txns txns_find_hanging(struct ctl *ctl,
 
 void run_transaction_repair(struct ctl *ctl)
 {
-    const struct metadata_response *cluster = topics_read_brokers(&ctl->admin);
+    const struct metadata_response *cluster = nodes_read_running(&ctl->admin);
     if (cluster == NULL ||
         !ctl_require_one(ctl, ACL_CLUSTER, TEXT_NULL, ACL_DESCRIBE, &wire_describe_health)) {
         return;

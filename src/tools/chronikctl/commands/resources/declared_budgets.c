@@ -6,6 +6,10 @@
 
 #include <chronik/meta/topic_policy.h>
 
+struct cited_rule {
+    struct text prefix, name;
+};
+
 /* Replaces the policy's rules by the budgets that hold while the topics change. */
 static void forecast_add_policy(struct section *s, struct forecast *forecast, struct policy *policy)
 {
@@ -18,11 +22,7 @@ static void forecast_add_policy(struct section *s, struct forecast *forecast, st
         struct text then = declared_rule_meanwhile(s, policy->prefix, name, now);
         bool is_budget = text_starts_with(name, POLICY_BUDGET_PREFIX);
         if (is_budget || !text_equal(now, then)) {
-            forecast->excuses[forecast->n_excuses++] =
-                policy_rule_setting(policy->prefix, name) != NULL
-                    ? arena_printf(s->arena, "(" TOPIC_POLICY_PREFIX "%s)", rule.name)
-                    : arena_printf(s->arena, "(%s" POLICY_CITATION "%.*s*)", rule.name,
-                                   TEXT_ARG(policy->prefix));
+            forecast->excuses[forecast->n_excuses++] = (struct cited_rule){ policy->prefix, name };
         }
         if (is_budget && then.data != NULL) {
             rule.value = admin_string(&s->ctl->admin, then);
@@ -42,27 +42,57 @@ void forecast_init(struct section *s, struct forecast *forecast)
     for (size_t i = 0; i < policies->n; i++) {
         n_rules += policies->items[i].rules.n + policies->items[i].file_rules.n;
     }
-    forecast->excuses = ctl_items(s->ctl, n_rules + 2, text);
+    forecast->excuses = ctl_items(s->ctl, n_rules, cited_rule);
     const struct policy *of_all = policies_find(policies, all);
     struct text pattern = image_config(of_all != NULL ? &of_all->rules : NULL, exempt);
-    if (!text_equal(declared_rule_meanwhile(s, all, exempt, pattern), pattern)) {
-        forecast->excuses[forecast->n_excuses++] = text_of("(" TOPIC_POLICY_PREFIX);
-        forecast->excuses[forecast->n_excuses++] = text_of(POLICY_CITATION);
-    }
+    forecast->excuses_all = !text_equal(declared_rule_meanwhile(s, all, exempt, pattern), pattern);
     for (size_t i = 0; i < policies->n; i++) {
         forecast_add_policy(s, forecast, &policies->items[i]);
     }
 }
 
+/* Kafka's responses have no field for a violated rule, so a message cites each rule in parentheses:
+ * as the name of its setting, or as "RULE ... PREFIX*". Only these identifiers are read. Returns
+ * false if the text in the parentheses has neither form. */
+static bool forecast_parse_citation(struct text text, struct cited_rule *ret_rule)
+{
+    const size_t skip = strlen(TOPIC_POLICY_PREFIX);
+    struct text name = text_cut(&text, ' '), last = TEXT_NULL;
+    while (text.len > 0) {
+        last = text_cut(&text, ' ');
+    }
+    if (text_starts_with(name, TOPIC_POLICY_PREFIX)) {
+        *ret_rule =
+            (struct cited_rule){ text_of(""), text_part(name.data + skip, name.len - skip) };
+        return true;
+    }
+    if (last.len == 0 || last.data[last.len - 1] != '*') {
+        return false;
+    }
+    *ret_rule = (struct cited_rule){ text_head(last, last.len - 1), name };
+    return true;
+}
+
 bool forecast_excuses(const struct forecast *forecast, struct text message)
 {
-    for (size_t i = 0; i < forecast->n_excuses && message.len > 0; i++) {
-        const struct text *excuse = &forecast->excuses[i];
-        if (memmem(message.data, message.len, excuse->data, excuse->len) != NULL) {
-            return true;
+    bool is_excused = false;
+    text_cut(&message, '(');
+    while (message.len > 0) {
+        struct text rest = text_cut(&message, '(');
+        struct cited_rule rule;
+        if (!forecast_parse_citation(text_cut(&rest, ')'), &rule)) {
+            continue;
+        }
+        is_excused = forecast->excuses_all;
+        for (size_t i = 0; i < forecast->n_excuses; i++) {
+            is_excused |= text_equal(forecast->excuses[i].prefix, rule.prefix) &&
+                          text_equal(forecast->excuses[i].name, rule.name);
+        }
+        if (!is_excused) {
+            break;
         }
     }
-    return false;
+    return is_excused;
 }
 
 /* Advances `*len` to the topic's next policy with a budget. Returns NULL after the last. */

@@ -20,9 +20,10 @@ struct text declared_rule_meanwhile(const struct section *s, struct text prefix,
  * of the plan use up a budget, make room in a budget, or loosen a rule. A forecast follows the
  * budgets through the whole plan instead. It lives in the section's arena. */
 struct forecast {
-    struct policies policies; /* with their rules as they are meanwhile, and their running use */
-    struct text *excuses;     /* parts of the messages that a dry run gets wrong */
+    struct policies policies;   /* with their rules as they are meanwhile, and their running use */
+    struct cited_rule *excuses; /* the rules that a dry run gets wrong */
     size_t n_excuses;
+    bool excuses_all; /* the files exempt further topics */
 };
 
 /* The change of one topic. */

@@ -143,11 +143,21 @@ bool kept_item_exists(const struct kept_item *item)
             (deleted->fate == KEPT_WAITING && deleted->left_ms > 0));
 }
 
-bool kept_item_has_name(const struct ctl *ctl, const struct kept_item *item, const char *name)
+struct kept_name kept_name_of(const struct ctl *ctl, const struct kept_list *list, const char *text)
 {
-    return (text_is(item->id, name) ||
-            (!item->is_part && ctl_name_matches(ctl, name, item->topic))) &&
-           kept_item_exists(item);
+    bool exists = false;
+    for (size_t i = 0; i < list->n && !exists; i++) {
+        exists = text_is(list->items[i].topic, text);
+    }
+    return (struct kept_name){ text, exists && !args_has(&ctl->args, FLAG_REGEX) };
+}
+
+bool kept_item_has_name(const struct ctl *ctl, const struct kept_item *item, struct kept_name name)
+{
+    bool matches =
+        !item->is_part && (name.is_literal ? text_is(item->topic, name.text)
+                                           : ctl_name_matches(ctl, name.text, item->topic));
+    return (matches || text_is(item->id, name.text)) && kept_item_exists(item);
 }
 
 bool kept_item_has_records(const struct kept_item *item)
@@ -168,11 +178,12 @@ enum kept_rank kept_item_rank(const struct kept_item *item)
 bool kept_choose(const struct ctl *ctl, struct kept_list *list, const char *name,
                  enum kept_rank rank)
 {
+    const struct kept_name wanted = kept_name_of(ctl, list, name);
     bool has_match = list->has_objects && strcmp(name, KEPT_OBJECTS_ID) == 0;
     list->objects_are_chosen |= has_match;
     for (size_t i = 0; i < list->n; i++) {
         struct kept_item *item = &list->items[i];
-        if (kept_item_has_name(ctl, item, name) &&
+        if (kept_item_has_name(ctl, item, wanted) &&
             (rank == RANK_ANY || kept_item_rank(item) == rank)) {
             item->is_chosen = has_match = true;
         }

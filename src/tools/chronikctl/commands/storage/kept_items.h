@@ -42,7 +42,16 @@ bool kept_read_current(struct ctl *ctl, struct kept_list *list);
 /* The metadata remembers a deleted topic for longer than anything of it is kept. */
 bool kept_item_exists(const struct kept_item *item);
 
-bool kept_item_has_name(const struct ctl *ctl, const struct kept_item *item, const char *name);
+/* A name of the command line. The id of a group with kept offsets is never a glob pattern. */
+struct kept_name {
+    const char *text;
+    bool is_literal;
+};
+
+struct kept_name kept_name_of(const struct ctl *ctl, const struct kept_list *list,
+                              const char *text);
+
+bool kept_item_has_name(const struct ctl *ctl, const struct kept_item *item, struct kept_name name);
 bool kept_item_has_records(const struct kept_item *item);
 
 /* RANK_UNIQUE has the topics and logs without another copy, as far as the cluster knows. */

@@ -23,11 +23,12 @@ static bool kept_names_are_clear(struct ctl *ctl, const struct kept_list *list)
     enum { IDS_SHOWN = 8 };
     for (size_t k = 0; k < ctl->args.n_names; k++) {
         const char *name = ctl->args.names[k], *ids = "";
+        const struct kept_name wanted = kept_name_of(ctl, list, name);
         size_t n_series = 0, n_others = 0;
         bool resumes = false;
         for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
             bool is_series = kept_item_is_live_series(list, item);
-            if (!kept_item_has_name(ctl, item, name) ||
+            if (!kept_item_has_name(ctl, item, wanted) ||
                 (!is_series && kept_item_rank(item) != RANK_UNIQUE)) {
                 continue;
             }
@@ -83,9 +84,9 @@ static bool kept_offsets_are_clear(struct ctl *ctl, const struct kept_list *list
         }
         if (last != NULL && text_equal(last->topic, item->topic)) {
             ctl_fail(ctl, CTL_USAGE,
-                     "the offsets of %.*s were changed several times: choose one id from "
-                     "chronikctl kept list %.*s",
-                     TEXT_ARG(item->topic), TEXT_ARG(item->topic));
+                     "the offsets of %.*s were changed several times: choose one id from %s",
+                     TEXT_ARG(item->topic),
+                     ctl_offer(ctl, "`chronikctl kept list {value}`", .value = item->topic));
             return false;
         }
         last = item;
@@ -108,10 +109,14 @@ static bool kept_choice_is_complete(struct ctl *ctl, const struct kept_list *lis
 /* Names the records and offsets that a drop of the same names would delete without a restore. */
 static void kept_note_omitted(struct ctl *ctl, const struct kept_list *list)
 {
+    struct kept_name *names = ctl_items(ctl, ctl->args.n_names, kept_name);
+    for (size_t k = 0; k < ctl->args.n_names; k++) {
+        names[k] = kept_name_of(ctl, list, ctl->args.names[k]);
+    }
     for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
         bool is_named = false;
         for (size_t k = 0; k < ctl->args.n_names; k++) {
-            is_named |= kept_item_has_name(ctl, item, ctl->args.names[k]);
+            is_named |= kept_item_has_name(ctl, item, names[k]);
         }
         if (is_named && !item->is_chosen && (item->is_series || item->offsets != NULL)) {
             ctl_note(ctl, "%.*s is kept under the same name, and is restored only by that id",
