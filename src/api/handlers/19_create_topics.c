@@ -182,7 +182,6 @@ static bool create_topics_reads_others(const struct create_topics_request_topic 
     for (int32_t i = 0; i < topic->n_configs; i++) {
         if (text_is(topic->configs[i].name, MOUNT_CONFIG) ||
             (text_is(topic->configs[i].name, UNDELETE_CONFIG) &&
-             !text_is(topic->configs[i].value, "true") &&
              !text_is(topic->configs[i].value, UNDELETE_LOGS))) {
             return true;
         }
@@ -211,8 +210,13 @@ static bool create_topics_restores_own(struct request *request,
     const struct image *image = meta_image(request->api->meta);
     const struct config_layers config = api_config(request->api);
     struct uuid id;
-    if (image_level(image) < LEVEL_OF_UNDOING || topic->n_configs != 1 ||
-        !text_is(topic->configs->name, UNDELETE_CONFIG) ||
+    if (topic->n_configs != 1 || !text_is(topic->configs->name, UNDELETE_CONFIG)) {
+        return false;
+    }
+    if (text_is(topic->configs->value, "true")) {
+        return permits_kept(request, topic->name);
+    }
+    if (image_level(image) < LEVEL_OF_UNDOING ||
         !uuid_parse(text_head(topic->configs->value, UUID_TEXT_LEN), &id)) {
         return false;
     }
