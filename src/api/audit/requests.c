@@ -258,10 +258,13 @@ bool audit_end(struct request *request, enum request_outcome outcome)
     if (request->whole == NULL) {
         return !request->audit.is_split && audit_record(request, outcome);
     }
+    request->whole->audit.is_split = true;
+    if (!request->api->ready) { /* the broker has stopped, so no turn follows */
+        return audit_record(request, outcome);
+    }
     /* One sync can end any number of parts, so each part is recorded in a turn of its own. */
     struct audit_part *part = request_alloc(request, 1, sizeof *part);
     *part = (struct audit_part){ .request = request, .outcome = outcome };
-    request->whole->audit.is_split = true;
     request->cancel = request->hurry = NULL;
     loop_task_init(&part->task, audit_record_part);
     api_later(request->api, &part->task);
