@@ -524,13 +524,14 @@ static bool votes(void *arg)
 }
 
 /* A voter that was down while this node's disk was replaced refuses this node, and can learn better
- * only from another controller. It may know none of the others either, hence the backoff. */
+ * only from another controller, even if it has lost its vote since. It may know none of the others
+ * either, hence the backoff. */
 static void resign_for_stale_voter(struct broker *broker, int32_t peer)
 {
     enum { INTERVAL_S = 10, INTERVAL_MAX_S = 2560 };
     uint64_t now_ns = loop_now_ns(broker->loop);
-    if (broker->state == BROKER_SERVING && meta_votes(broker->meta, peer) &&
-        now_ns >= broker->membership.may_resign_ns && meta_resign_to_next(broker->meta)) {
+    if (broker->state == BROKER_SERVING && now_ns >= broker->membership.may_resign_ns &&
+        meta_resign_to_next(broker->meta)) {
         uint64_t interval_s =
             backoff_delay(INTERVAL_S, broker->membership.n_resignations++, INTERVAL_MAX_S);
         broker->membership.may_resign_ns = now_ns + interval_s * NS_PER_S;

@@ -53,6 +53,7 @@ void scenario_apply(struct life *life)
     for (unsigned i = 0; i < life->plan.n_nodes; i++) {
         struct node *node = &life->nodes[i];
         node->machine.drive.faults.slow = node->machine.drive.faults.hang = 0;
+        node->unborn = false;
         node->machine.manners.stall = 0;
         node->checkpoint_ns = 200 * NS_PER_MS;
         node_set_drives(node, (unsigned)max_u64(life->scenario->n_drives, 1));

@@ -137,6 +137,38 @@ static void voters_recovered_during_report(struct life *life)
     AWAIT(node_serves(node) && watch_has_leaders(life->watch));
 }
 
+static void plan_spare_node(struct life_plan *plan)
+{
+    plan->n_voters = 3;
+    plan->revote_ms = 1000;
+}
+
+/* A voter is replaced while it is down. It returns under a controller whose disk is new to it. */
+static void former_voter_meets_new_disk(struct life *life)
+{
+    struct node *absent = &life->nodes[0], *renewed = &life->nodes[1], *spare = &life->nodes[3];
+    step_write(life, -1);
+    node_kill(absent);
+    AWAIT(!meta_votes(spare->broker->meta, absent->id));
+    step_sleep(1000);
+
+    node_kill(renewed);
+    drive_clear_all(&renewed->machine.drive);
+    nemesis_note_loss(life, renewed, ALL_MOUNTS);
+    node_start(renewed);
+    AWAIT(node_serves(renewed));
+    for (unsigned i = 0; node_in_control(life) != renewed; i++) {
+        struct node *controller = node_in_control(life);
+        EXPECT(controller != NULL && i < 20);
+        struct machine *was = machine_enter(&controller->machine);
+        meta_resign_to_next(controller->broker->meta);
+        machine_leave(was);
+        step_sleep(1000);
+    }
+    node_start(absent);
+    AWAIT(node_serves(absent));
+}
+
 const struct scenario START_SCENARIOS[] = {
     { "report_on_full_disk", .run = report_on_full_disk },
     { "restart_during_adoption", .run = restart_during_adoption },
@@ -145,5 +177,7 @@ const struct scenario START_SCENARIOS[] = {
     { "rejoin_after_registration", .n_nodes = 3, .n_drives = 2, .n_partitions = 6, .replication = 1,
       .run = rejoin_after_registration },
     { "voters_recovered_during_report", .n_nodes = 3, .run = voters_recovered_during_report },
+    { "former_voter_meets_new_disk", .n_nodes = 4, .replication = 3, .adjust = plan_spare_node,
+      .run = former_voter_meets_new_disk },
     { 0 },
 };
