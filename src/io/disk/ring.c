@@ -38,6 +38,9 @@ struct ring {
     struct timer retry;
     unsigned running[LANES], caps[LANES]; /* requests in flight */
     struct list waiting[LANES];
+    /* Only the kernel would otherwise refer to a close, which a node does not await at its exit. A
+     * leak checker does not see the kernel's references. */
+    struct list in_flight;
     uint32_t kinds; /* bit set of the kinds that this kernel's ring supports */
 };
 
@@ -177,6 +180,7 @@ static void ring_admit(struct ring *ring, enum lane lane)
 {
     while (ring->running[lane] < ring->caps[lane] && !list_empty(&ring->waiting[lane])) {
         struct list *link = list_pop_front(&ring->waiting[lane]);
+        list_push_back(&ring->in_flight, link);
         ring->running[lane]++;
         add_entry(ring, container_of(link, struct disk_op, work.link));
     }
@@ -219,6 +223,7 @@ static void ring_handle(struct ring *ring, struct disk_op *op, int res)
     if (next != NULL) {
         list_push_back(&ring->waiting[lane], &next->link);
     }
+    list_remove(&op->work.link);
     ring->running[lane]--;
     ring_admit(ring, lane);
     if (cancelled) {
@@ -311,6 +316,7 @@ int ring_open(struct loop *loop)
     for (unsigned lane = 0; lane < LANES; lane++) {
         list_init(&ring->waiting[lane]);
     }
+    list_init(&ring->in_flight);
     timer_init(&ring->retry, loop, retry);
     check(uv_poll_init(&loop->uv, &ring->poll, ring->uring.ring_fd) == 0);
     check(uv_poll_start(&ring->poll, UV_READABLE, ring_polled) == 0);
@@ -326,7 +332,7 @@ static void free_ring(uv_handle_t *poll)
 void ring_close(struct loop *loop)
 {
     struct ring *ring = loop->ring;
-    while (ring->running[LANE_DISK] + ring->running[LANE_DURABLE] > 0) {
+    while (!list_empty(&ring->in_flight)) {
         io_uring_submit_and_wait(&ring->uring, 1); /* closes still in flight */
         drain(ring);
     }

@@ -17,6 +17,13 @@
 #include <sys/resource.h>
 #include <sys/wait.h>
 
+#ifdef __has_feature
+#if __has_feature(address_sanitizer)
+#include <sanitizer/lsan_interface.h>
+#define HAS_LEAK_CHECKER
+#endif
+#endif
+
 struct disk_case {
     enum loop_backend backend;
     struct loop *loop;
@@ -726,7 +733,24 @@ static void a_durable_write_overtakes_everything_else(void **state)
     free(path);
 }
 
+#ifdef HAS_LEAK_CHECKER
+/* A node exits without waiting for its closes. */
+static void a_close_in_flight_is_no_leak(void **state)
+{
+    struct disk_case *c = case_of(state);
+    for (unsigned i = 0; i < 8; i++) {
+        struct file *file = NULL;
+        assert_int_equal(file_open(c->dir, FILE_READ, &file), 0);
+        disk_close(c->loop, file);
+    }
+    assert_int_equal(__lsan_do_recoverable_leak_check(), 0);
+}
+#endif
+
 static const struct backend_test TESTS[] = {
+#ifdef HAS_LEAK_CHECKER
+    BACKEND_TEST(a_close_in_flight_is_no_leak),
+#endif
     BACKEND_TEST(what_is_written_is_read_back),
     BACKEND_TEST(a_file_is_unlinked),
     BACKEND_TEST(errors_say_what_happened),
