@@ -151,6 +151,12 @@ static void draw_lasting(struct life_plan *plan)
     if (plan_has_slow_disk(plan)) {
         plan->tail_bytes = LIFE_LARGE_TAIL_BYTES;
     }
+    /* In a small journal, one fetch waits for whole checkpoints, which take seconds on a slow disk.
+     * Commits then wait for that node (rule 32), but these lives limit the pause of writes. */
+    if (plan->lasting == LASTING_SLOW_DISK && plan->second_lasting == LASTING_NONE) {
+        plan->chunk_bytes = KIB(256);
+        plan->chunks = 16;
+    }
 }
 
 /* The topics of all nodes come from Apache Kafka, and have its default settings. */
