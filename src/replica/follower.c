@@ -4,6 +4,8 @@
 #include <chronik/meta/impairment.h>
 #include <chronik/meta/meta.h>
 
+enum { ASSUMED_TRAILING_MS = 3000 };
+
 struct follower follower_init(const struct partition *p, int32_t broker)
 {
     uint64_t now = loop_now_ns(p->replicas->loop);
@@ -74,16 +76,34 @@ static bool follower_goes_on_trailing(const struct partition *p, const struct fo
         return false;
     }
     return impairment_can_write((enum impairment)follower_broker(p, f)->impairment) &&
-           (f->trailing.assumed_until_ns == 0 || f->durable_end >= p->epoch_start ||
+           (f->trailing.assumed_until_ns == 0 ||
             loop_now_ns(p->replicas->loop) < f->trailing.assumed_until_ns);
+}
+
+/* A leader that stays keeps what it has learned. Otherwise frequent epochs would hold commits back
+ * forever, for a follower that fetches nothing. */
+void follower_assume_trailing(struct partition *p, struct follower *f, const struct follower *known)
+{
+    if (known != NULL && !known->in_isr && known->trailing.node == NULL) {
+        return;
+    }
+    uint64_t until_ns = known != NULL ? known->trailing.assumed_until_ns : 0;
+    trailing_begin(p, f);
+    f->trailing.assumed_until_ns =
+        until_ns != 0 ? until_ns : loop_now_ns(p->replicas->loop) + ASSUMED_TRAILING_MS * NS_PER_MS;
+}
+
+void follower_end_trailing(struct partition *p, struct follower *f)
+{
+    trailing_end(f);
+    f->rejoin_end = log_end(p->log);
+    loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }
 
 void follower_review_trailing(struct partition *p, struct follower *f)
 {
     if (f->trailing.node != NULL && !follower_goes_on_trailing(p, f)) {
-        trailing_end(f);
-        f->rejoin_end = log_end(p->log);
-        loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
+        follower_end_trailing(p, f);
     }
     /* All partitions share the timer, which is set for the earliest deadline. */
     struct timer *timer = &p->replicas->proposer.assumption_timer;

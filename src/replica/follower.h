@@ -22,6 +22,13 @@ bool follower_lags(const struct partition *p, const struct follower *f, uint64_t
 
 bool follower_has_caught_up(const struct partition *p, const struct follower *f);
 
+/* Call at the start of a leader epoch, for a slow follower outside the ISR. `known` is the
+ * follower's state in the preceding epoch, or NULL if this node has not led in that epoch. */
+void follower_assume_trailing(struct partition *p, struct follower *f,
+                              const struct follower *known);
+
+void follower_end_trailing(struct partition *p, struct follower *f);
+
 void follower_review_trailing(struct partition *p, struct follower *f);
 
 /* Returns true if the follower may join the ISR. A slow follower begins to trail instead. */

@@ -16,7 +16,6 @@
 
 enum {
     BLOCKED_MS = 1000, /* a node that is set aside as full may have a little room again */
-    ASSUMED_TRAILING_MS = 3000,
     PROPOSAL_TIMEOUT_MS = 2000,
     PROPOSALS_MAX = 1000,       /* partitions in a request */
     PROPOSALS_IN_FLIGHT = 3000, /* more would only time out in the controller's queue */
@@ -114,6 +113,10 @@ static void isr_rebuild(struct partition *p, const struct image_partition *state
             /* Otherwise frequent epochs would keep a stalled follower in the ISR forever. */
             followers[n].caught_up_ns = known->caught_up_ns;
         }
+        if (forget && !image_has(state->isr, state->n_isr, broker) &&
+            follower_is_slow(p, state, &followers[n])) {
+            follower_assume_trailing(p, &followers[n], known);
+        }
         n++;
     }
     isr_free_followers(isr);
@@ -150,10 +153,8 @@ void isr_follow(struct partition *p, const struct image_partition *state, bool n
         }
         f->eligible = image_has(state->elr, state->n_elr, f->broker);
         f->proposed = f->proposed && isr->proposing;
-        if (!f->in_isr && (was_in_isr || new_epoch) && follower_is_slow(p, state, f)) {
+        if (!f->in_isr && was_in_isr && follower_is_slow(p, state, f)) {
             trailing_begin(p, f);
-            f->trailing.assumed_until_ns =
-                was_in_isr ? 0 : loop_now_ns(p->replicas->loop) + ASSUMED_TRAILING_MS * NS_PER_MS;
         }
         follower_review_trailing(p, f);
     }
@@ -522,6 +523,14 @@ void isr_follower_starts(struct partition *p, int32_t broker, int64_t broker_epo
     }
     f->end = end;
     f->durable_end = min_i64(f->durable_end, end);
+}
+
+void isr_follower_skips(struct partition *p, int32_t broker)
+{
+    struct follower *f = isr_find(p, broker);
+    if (f != NULL && f->trailing.node != NULL) {
+        follower_end_trailing(p, f);
+    }
 }
 
 void isr_progress(struct partition *p, int32_t broker, int64_t broker_epoch,

@@ -131,6 +131,9 @@ void trailing_progress(struct partition *p, struct follower *f, int64_t durable_
 {
     struct trailing *t = &f->trailing;
     uint64_t written = 0;
+    if (durable_end >= p->epoch_start) {
+        t->assumed_until_ns = 0;
+    }
     if (t->bytes > 0 && durable_end > t->from) {
         /* These records may have left the memory, so they count as equally large. */
         double part = (double)(durable_end - t->from) / (double)(p->high_watermark - t->from);

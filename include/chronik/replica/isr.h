@@ -123,6 +123,10 @@ bool isr_has_successors(const struct partition *p);
  * there in that broker epoch. Earlier reports above `end` are dropped. */
 void isr_follower_starts(struct partition *p, int32_t broker, int64_t broker_epoch, int64_t end);
 
+/* Records that a follower has to skip to the end of the remote range. The follower may wait for the
+ * bucket before it fetches again, so it no longer trails (rule 32). */
+void isr_follower_skips(struct partition *p, int32_t broker);
+
 /* A follower's report. */
 struct isr_ends {
     int64_t log_start, end, durable_end;

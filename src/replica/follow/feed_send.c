@@ -50,7 +50,7 @@ void feed_stop(struct feed_entry *entry)
 
 void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_error error)
 {
-    const struct partition *p = entry->watch.partition;
+    struct partition *p = entry->watch.partition;
     if (p != NULL && p->log != NULL && error == KAFKA_OFFSET_OUT_OF_RANGE &&
         entry->offset >= log_start_offset(p->log) && entry->offset < log_local_start(p->log)) {
         error = KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;
@@ -66,6 +66,7 @@ void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_err
         chain_put(out->records.chain, producers.data, producers.len);
         w->bytes += producers.len;
         buf_release(&producers);
+        isr_follower_skips(p, entry->feed->follower);
     }
     if (p != NULL && p->log != NULL && error == KAFKA_KAFKA_STORAGE_ERROR) {
         /* The epoch identifies the unreadable records, for a follower that has kept files. */

@@ -3,6 +3,7 @@
 
 #include "../faults/sickness.h"
 #include "../workload/operator.h"
+#include "../world/bucket.h"
 
 #include "broker/internal.h"
 
@@ -123,6 +124,37 @@ static void slow_leader_has_a_queue(struct life *life)
     step_sleep(1);
     EXPECT(list_empty(&node->broker->api.no_room));
     sickness_cure(life, node, LASTING_SLOW_DISK);
+    producer_finish(producer);
+}
+
+/* The backlog of a trailing follower leaves the leader's disk. Before the follower skips those
+ * records, it waits for the bucket. Commits must not wait with it. */
+static void slow_follower_waits_for_bucket(struct life *life)
+{
+    struct producer *producer;
+    sick_prepare(life, &producer);
+    struct node *node = node_in_role(life, "t0", PARTITION_FOLLOWER);
+    const struct partition *p = replica_on(node_in_role(life, "t0", PARTITION_LEADER), "t0");
+    struct partition *slow = replica_on(node, "t0");
+    sickness_begin(life, node, LASTING_SLOW_LINK);
+    AWAIT(partition_metadata(slow)->n_isr == 2);
+
+    store_service_hold_responses(&node->machine, true);
+    struct machine *was = machine_enter(&node->machine);
+    fetcher_unfollow(slow);
+    machine_leave(was);
+    AWAIT(log_local_start(p->log) > log_end(slow->log));
+    EXPECT(isr_counts(p, node->id));
+    was = machine_enter(&node->machine);
+    fetcher_follow(slow);
+    machine_leave(was);
+    AWAIT(remote_is_skipping(slow->remote));
+    sick_endure(node, LASTING_SLOW_LINK, producer, 4000, 1000);
+    EXPECT(remote_is_skipping(slow->remote));
+
+    store_service_hold_responses(&node->machine, false);
+    sickness_cure(life, node, LASTING_SLOW_LINK);
+    AWAIT(watch_all_in_sync(life->watch));
     producer_finish(producer);
 }
 
@@ -290,6 +322,10 @@ const struct scenario SICK_SCENARIOS[] = {
     SICK(broken_link),
     SICK(slow_disk),
     { "slow_leader_has_a_queue", .n_nodes = 3, .run = slow_leader_has_a_queue },
+    { "slow_follower_waits_for_bucket", .n_nodes = 3, .has_bucket = true, .has_large_tail = true,
+      .topic_configs = "remote.storage.enable=true internal.segment.bytes=4096 "
+                       "local.retention.bytes=0",
+      .run = slow_follower_waits_for_bucket },
     SICK(slow_processor),
     SICK(slow_link),
     SICK(slow_node_is_needed),

@@ -209,6 +209,44 @@ static void a_later_deadline_of_another_partition_extends_no_assumption(void **s
     replica_fixture_release(&fx);
 }
 
+/* The leader stays, as when a replica moves to another directory. */
+static void begin_next_epoch(void)
+{
+    struct command_change_partitions_change c = blank_change(&fx);
+    int32_t epoch = p->leader_epoch;
+    c.leader = 1;
+    apply_change(&fx, &c);
+    tell(&fx, 1);
+    assert_int_equal(p->leader_epoch, epoch + 1);
+    fetch_from(2, log_end(p->log));
+    step(20, 0);
+}
+
+static void further_epochs_renew_no_assumption(void **state)
+{
+    (void)state;
+    begin_new_leader();
+    run_ms(&fx, 2000);
+    begin_next_epoch();
+    assert_true(p->high_watermark < log_end(p->log));
+    run_ms(&fx, 1000);
+    assert_int_equal(p->high_watermark, log_end(p->log));
+    begin_next_epoch();
+    assert_int_equal(p->high_watermark, log_end(p->log));
+    replica_fixture_release(&fx);
+}
+
+static void a_follower_that_was_near_trails_in_the_next_epoch(void **state)
+{
+    (void)state;
+    begin_new_leader();
+    step(20, 10);
+    run_ms(&fx, 3000);
+    begin_next_epoch();
+    assert_true(p->high_watermark < log_end(p->log));
+    replica_fixture_release(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -220,6 +258,8 @@ int main(void)
         cmocka_unit_test(a_slow_follower_trails_once_it_has_caught_up),
         cmocka_unit_test(a_new_leader_waits_only_for_a_slow_follower_that_is_near),
         cmocka_unit_test(a_later_deadline_of_another_partition_extends_no_assumption),
+        cmocka_unit_test(further_epochs_renew_no_assumption),
+        cmocka_unit_test(a_follower_that_was_near_trails_in_the_next_epoch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
