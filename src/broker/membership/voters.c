@@ -10,6 +10,7 @@
  *   raft/vote        a "no vote" mark, without which an older release would found a cluster here */
 #include "broker/internal.h"
 
+#include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
 #include <chronik/io/job.h>
 #include <chronik/raft/store.h>
@@ -146,12 +147,14 @@ void voters_load(struct broker *broker)
     free(path);
 }
 
-/* A pending write of the files; these jobs run one at a time. */
+/* A pending write of the files; these jobs run one at a time. A stop does not wait for the job, so
+ * the job's thread reads neither the broker nor its options. */
 struct voters_write {
     struct list link; /* in membership.writes */
     struct job job;
     struct broker *broker;
     char *voters_path, *secret_path; /* secret_path is NULL if the secret is already stored */
+    char *secret, *raft_dir;
     struct buf voters;
     void (*done)(struct broker *broker, int error);
     int error;
@@ -161,15 +164,13 @@ static void voters_write_run(struct job *job)
 {
     struct voters_write *k = container_of(job, struct voters_write, job);
     if (k->secret_path != NULL) {
-        k->error =
-            file_replace_private(k->secret_path, bytes_of(k->broker->options->secret,
-                                                          strlen(k->broker->options->secret)));
+        k->error = file_replace_private(k->secret_path, bytes_of(k->secret, strlen(k->secret)));
     }
     if (k->error == 0) {
         k->error = file_replace(k->voters_path, buf_bytes(&k->voters));
     }
     if (k->error == 0) {
-        k->error = raft_store_forbid(k->broker->options->raft_dir);
+        k->error = raft_store_forbid(k->raft_dir);
     }
 }
 
@@ -194,6 +195,11 @@ static void voters_write_done(struct job *job)
     buf_release(&k->voters);
     free(k->voters_path);
     free(k->secret_path);
+    if (k->secret != NULL) {
+        crypto_wipe(k->secret, strlen(k->secret));
+    }
+    free(k->secret);
+    free(k->raft_dir);
     free(k);
     voters_write_next(broker);
 }
@@ -204,7 +210,11 @@ void voters_save(struct broker *broker, void (*done)(struct broker *broker, int 
     k->broker = broker;
     k->done = done;
     k->voters_path = voters_file_path(broker, VOTERS_FILE);
-    k->secret_path = broker->options->secret != NULL ? voters_file_path(broker, SECRET_FILE) : NULL;
+    k->raft_dir = mem_strdup(broker->options->raft_dir);
+    if (broker->options->secret != NULL) {
+        k->secret_path = voters_file_path(broker, SECRET_FILE);
+        k->secret = mem_strdup(broker->options->secret);
+    }
     voters_format(broker->membership.voters, broker->membership.n_voters, &k->voters);
 
     bool idle = list_empty(&broker->membership.writes);
