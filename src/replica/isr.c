@@ -98,6 +98,7 @@ static void isr_rebuild(struct partition *p, const struct image_partition *state
 {
     struct isr *isr = &p->isr;
     struct follower *followers = mem_zalloc_array(state->n_replicas, sizeof *followers);
+    bool has_missed_epoch = state->leader_epoch - 1 > isr->leader_epoch;
     unsigned n = 0;
     for (unsigned i = 0; i < state->n_replicas; i++) {
         int32_t broker = state->replicas[i];
@@ -115,13 +116,14 @@ static void isr_rebuild(struct partition *p, const struct image_partition *state
         }
         if (forget && !image_has(state->isr, state->n_isr, broker) &&
             follower_is_slow(p, state, &followers[n])) {
-            follower_assume_trailing(p, &followers[n], known);
+            follower_assume_trailing(p, &followers[n], has_missed_epoch ? NULL : known);
         }
         n++;
     }
     isr_free_followers(isr);
     isr->followers = followers;
     isr->n_followers = n;
+    isr->leader_epoch = state->leader_epoch;
 }
 
 void isr_take_over(struct partition *p)

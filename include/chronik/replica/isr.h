@@ -45,6 +45,7 @@ struct follower {
 struct isr {
     struct follower *followers; /* every replica but the leader */
     unsigned n_followers;
+    int32_t leader_epoch;   /* to which `followers` belongs */
     unsigned n_committed;   /* members, the leader included */
     unsigned n_adding;      /* replicas that are only being added */
     bool proposing;         /* a proposal is pending, or may have been applied */

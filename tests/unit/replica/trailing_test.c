@@ -247,6 +247,22 @@ static void a_follower_that_was_near_trails_in_the_next_epoch(void **state)
     replica_fixture_release(&fx);
 }
 
+static void a_leader_that_missed_an_epoch_assumes_trailing(void **state)
+{
+    (void)state;
+    begin(IMPAIRMENT_FULL_DISK);
+    step(10, 0);
+    change(&fx, 2, "12");
+    impair(IMPAIRMENT_SLOW_DISK);
+    change(&fx, 1, "12");
+    tell(&fx, 1);
+    run_durable(&fx, 1);
+    fetch_from(2, 10);
+    step(20, 0);
+    assert_int_equal(p->high_watermark, 10 + BATCHES_MIN);
+    replica_fixture_release(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -260,6 +276,7 @@ int main(void)
         cmocka_unit_test(a_later_deadline_of_another_partition_extends_no_assumption),
         cmocka_unit_test(further_epochs_renew_no_assumption),
         cmocka_unit_test(a_follower_that_was_near_trails_in_the_next_epoch),
+        cmocka_unit_test(a_leader_that_missed_an_epoch_assumes_trailing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
