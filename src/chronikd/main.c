@@ -98,8 +98,10 @@ static int execute_again(const struct options_source *source)
     return error;
 }
 
+/* Returns 0 for a restart, or the exit code if no broker was started. Otherwise it exits: a stop
+ * does not await every job, so the broker and its options have to stay valid until the end. */
 static int serve_once(struct options *options, const struct options_source *source,
-                      struct process_log *log, bool *ret_again)
+                      struct process_log *log)
 {
     struct broker broker;
     struct signals signals;
@@ -128,13 +130,15 @@ static int serve_once(struct options *options, const struct options_source *sour
         int error = execute_again(source);
         diag_error(&log->diag, DIAG_BROKER, "cannot restart: %s; start the node again",
                    strerror(-error));
-        return EXIT_STORAGE;
+        exit(EXIT_STORAGE);
     }
     if (broker.consent.action == RESTART_AS_ONLY_VOTER && exit_code == EXIT_CLEAN) {
         exit_code = recover_voters_at(options, broker.consent.last_term, broker.consent.last_index);
     }
-    *ret_again = broker.restarts && !broker.stays_down && exit_code == EXIT_CLEAN;
-    return exit_code;
+    if (!broker.restarts || broker.stays_down || exit_code != EXIT_CLEAN) {
+        exit(exit_code);
+    }
+    return 0;
 }
 
 /* Shows what --restore has found, and asks at a terminal. Returns 0, or the exit code. */
@@ -168,16 +172,14 @@ static int confirm_restore(const struct options *options, struct process_log *lo
 static int serve(struct options *options, const struct options_source *source,
                  struct process_log *log)
 {
-    bool again = false;
     int code = confirm_restore(options, log);
-    code = code == 0 ? serve_once(options, source, log, &again) : code;
-    while (again) {
+    code = code == 0 ? serve_once(options, source, log) : code;
+    while (code == 0) {
         execute_again(source);
-        again = false;
         options_release(options);
         code = options_read(options, source);
         log_option_messages(options, log);
-        code = code == 0 ? serve_once(options, source, log, &again) : code;
+        code = code == 0 ? serve_once(options, source, log) : code;
     }
     return code;
 }

@@ -3,9 +3,12 @@
 
 import concurrent.futures
 import contextlib
+import fcntl
 import os
 import shutil
+import signal
 import subprocess
+import time
 
 import groups
 import wire
@@ -191,6 +194,28 @@ def a_node_without_its_flag_founds_nothing(test):
     cluster.nodes[node.id()] = node
 
 
+def a_node_stops_while_it_saves_the_voters(test):
+    """A file lease holds the write back until the node is about to exit."""
+    test.cluster = Cluster(test.work, test.options.binary, ids=(1,), io=test.options.io,
+                           overrides=SECRET)
+    test.cluster.start()
+    with joiner(test, "joiner", members_of(test.cluster)) as node:
+        os.makedirs(node.directory)
+        with open(os.path.join(node.directory, "chronik-voters.tmp"), "wb") as held:
+            fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)  # ignored by default
+            fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+            node.launch()
+            wait_until(lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK, 20,
+                       "the node opens the file")
+            node.process.terminate()
+            wait_until(lambda: "stopped" in node.output(), 20, "the node stops")
+            time.sleep(0.2)
+        code = node.process.wait(60)
+        if code != 0 or not os.path.exists(os.path.join(node.directory, "raft", "vote")):
+            raise Failed("the exit code is %d, and the working directory has %r"
+                         % (code, os.listdir(test.work)))
+
+
 def identity(broker, key="cluster.id"):
     """What stands in the node's directory."""
     with open(os.path.join(broker.directory, "meta.properties"), encoding="ascii") as file:
@@ -202,4 +227,5 @@ ALL = [
     whoever_feeds_a_new_node_may_die,
     who_cannot_join_hears_why,
     a_node_without_its_flag_founds_nothing,
+    a_node_stops_while_it_saves_the_voters,
 ]
