@@ -637,6 +637,9 @@ static void connection_closed(struct stream *stream, int error)
     }
     /* A peer that closes the connection at the first request speaks another protocol. */
     bool has_answered = c->hello.api != &wire_api_versions || c->is_open;
+    if (error == -EPIPE && !has_answered) { /* it had closed before that request arrived */
+        error = 0;
+    }
     if (!c->is_dropped && error == 0 && !has_answered && c->is_connected &&
         c->node->client->tls != NULL) {
         connection_set_problem(c, "it disconnects after the TLS handshake; a broker may refuse the "

@@ -137,6 +137,14 @@ void stream_end(struct stream *stream, int error)
     }
 }
 
+/* Ends the stream after an error of its socket. */
+static void stream_break(struct stream *stream, int error)
+{
+    bool may_have_alert =
+        stream->tls != NULL && stream->state == STREAM_OPEN && stream->pump == NULL;
+    stream_end(stream, may_have_alert && tls_find_refusal(stream) ? -EPROTO : error);
+}
+
 void stream_release(struct stream *stream)
 {
     chain_release(&stream->out);
@@ -289,7 +297,7 @@ static void stream_polled(uv_poll_t *poll, int status, int events)
     loop_woke(stream->loop);
     if (status != 0) { /* a socket error; libuv has stopped polling */
         int err = socket_error(stream->fd);
-        stream_end(stream, err != 0 ? err : -ECONNRESET);
+        stream_break(stream, err != 0 ? err : -ECONNRESET);
         return;
     }
     if (events & UV_WRITABLE) {
@@ -399,7 +407,7 @@ static ssize_t stream_sent(struct stream *stream, ssize_t len)
 {
     loop_spend(stream->loop, len > 0 ? (size_t)len / (SEND_PER_TURN / LOOP_BUDGET) : 0);
     if (len < 0 && errno != EAGAIN && errno != EINTR) {
-        stream_end(stream, -errno);
+        stream_break(stream, -errno);
         return -1;
     }
     stream_count_bytes(stream, len < 0 ? 0 : (size_t)len);

@@ -125,6 +125,11 @@ void tls_link_prepare(struct tls_link *link);
 /* Decrypts bytes from the socket, and delivers the plaintext to the owner. */
 void tls_received(struct stream *stream, struct bytes cipher);
 
+/* Returns true if the unread input of a broken connection has the server's alert, which becomes the
+ * stream's problem. A TLS 1.3 client sends its first request before the server has refused its
+ * certificate, so a reset follows that alert. */
+bool tls_find_refusal(struct stream *stream);
+
 /* Call when the owner resumes reading. */
 void tls_resume(struct stream *stream);
 

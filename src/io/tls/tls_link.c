@@ -190,6 +190,21 @@ void tls_received(struct stream *stream, struct bytes cipher)
     link_end_read(stream->tls);
 }
 
+bool tls_find_refusal(struct stream *stream)
+{
+    struct tls_link *link = stream->tls;
+    uint8_t cipher[RECORD], plain;
+    size_t plain_len;
+    if (!link->dials || link->in.len > 0) {
+        return false;
+    }
+    ssize_t len = recv(stream->fd, cipher, sizeof cipher, MSG_DONTWAIT);
+    link->in = bytes_of(cipher, (size_t)max_i64(len, 0));
+    int result = tls_decrypt(link, &plain, sizeof plain, &plain_len);
+    link->in = (struct bytes){ 0 };
+    return result < 0;
+}
+
 /* OpenSSL would allocate a buffer for each record, and all threads share the allocator's lock. */
 void tls_lend(struct tls_link *link)
 {

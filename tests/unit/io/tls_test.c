@@ -493,6 +493,29 @@ static void a_server_verifies_clients(void **state)
     }
 }
 
+/* With TLS 1.3, the client's handshake ends before the server has checked the certificate. */
+static void a_reset_does_not_hide_the_alert_before_it(void **state)
+{
+    (void)state;
+    const struct side server = {
+        .own = &own, .trusted = &own, .setting = TLS_CLIENT_AUTH, .value = "required"
+    };
+    struct net_tls tls = { side_tls(&server, tls_server),
+                           side_tls(&(struct side){ .trusted = &own }, tls_client) };
+    struct net *net = net_new_with(&tls);
+    net_dial(net, "localhost", listener_port(net->listener));
+    stream_pause(net->client.stream);
+    run_until(net, &net->server.closed, 1);
+    while (net->client.closed == 0) {
+        end_send(&net->client, "x", 1);
+        run_turn(net);
+    }
+    assert_int_equal(net->client.error, -EPROTO);
+    assert_non_null(strstr(net->client.problem, "it demands a client certificate"));
+    net_free(net);
+    net_tls_release(&tls);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -511,6 +534,7 @@ int main(void)
         cmocka_unit_test(a_client_verifies_the_server),
         cmocka_unit_test(a_machine_without_authorities_is_named_as_the_cause),
         cmocka_unit_test(a_server_verifies_clients),
+        cmocka_unit_test(a_reset_does_not_hide_the_alert_before_it),
     };
     return cmocka_run_group_tests(tests, make_ends, free_ends);
 }
