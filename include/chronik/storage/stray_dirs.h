@@ -69,7 +69,8 @@ void stray_dirs_scan(struct store *store);
  * `lacks_files` for the logs of that topic. */
 void stray_dirs_check_files(struct store *store, const struct uuid *topic_id);
 
-/* Returns false while a scan is pending, or a log is becoming a stray. */
+/* Returns false while a scan is pending, or a log is becoming a stray. A scan starts a comparison
+ * with the live logs, which may remove strays, so a listing also waits briefly for its result. */
 bool stray_dirs_are_settled(const struct store *store);
 
 /* A read from a stray directory, embedded by the caller until `done`. */

@@ -7,7 +7,10 @@
 
 #include <errno.h>
 
-enum { STRAY_SCAN_DISCARDS_MAX = 64 };
+enum {
+    STRAY_SCAN_DISCARDS_MAX = 64,
+    STRAY_TRIM_WAIT_S = 2, /* of a listing; the comparison of a large log takes much longer */
+};
 
 /* ---- the list ---------------------------------------------------------------------------------*/
 
@@ -207,14 +210,19 @@ void stray_dirs_check_files(struct store *store, const struct uuid *topic_id)
 {
     if (!uuid_is_zero(topic_id)) {
         store->strays.unchecked = *topic_id;
+    } else {
+        store->strays.listed_ns = loop_now_ns(store->loop);
     }
     stray_dirs_scan(store);
 }
 
 bool stray_dirs_are_settled(const struct store *store)
 {
-    return !store_takes_changes(store) ||
-           (!store->strays.outdated && !store->strays.scanning && store->discards.n_running == 0);
+    const struct stray_dirs *strays = &store->strays;
+    bool awaits_trim = strays->listed_ns > 0 && stray_trim_is_due(store) &&
+                       loop_now_ns(store->loop) < strays->listed_ns + STRAY_TRIM_WAIT_S * NS_PER_S;
+    return !store_takes_changes(store) || (!strays->outdated && !strays->scanning &&
+                                           store->discards.n_running == 0 && !awaits_trim);
 }
 
 /* ---- reading, holding and dropping ------------------------------------------------------------*/

@@ -207,12 +207,12 @@ static uint64_t trim_spared_bytes(const struct store *store)
 
 /* Returns false if the partition's log has nothing new to compare with the stray. A suffix that was
  * copied for a truncation equals the log until that truncation, and a kept range is meant to
- * outlast the log. */
+ * outlast the log. The source of a restore must not change, also while that restore is interrupted. */
 static bool trim_start(struct store *store, const struct stray_dir *dir)
 {
     struct log *log = store_find(store, &dir->topic_id, dir->partition);
     if (log == NULL || log->has_kept_suffix || log->damage != NULL || log->start > dir->start ||
-        discard_is_kept_range(dir) || !list_empty(&log->ops)) {
+        discard_is_kept_range(dir) || dir->holds != NULL || !list_empty(&log->ops)) {
         return false;
     }
     if (dir->wanted_bytes > 0 &&
@@ -243,12 +243,18 @@ static bool trim_start(struct store *store, const struct stray_dir *dir)
     return true;
 }
 
+bool stray_trim_is_due(const struct store *store)
+{
+    const struct stray_dirs *strays = &store->strays;
+    return strays->is_trimming || (strays->trims_at <= store->stats.checkpoints &&
+                                   loop_now_ns(store->loop) >= strays->read_until_ns);
+}
+
 void stray_trim_work(struct store *store)
 {
     struct stray_dirs *strays = &store->strays;
-    if (strays->trims_at > store->stats.checkpoints || strays->is_trimming || strays->scanning ||
-        strays->outdated || !store_takes_changes(store) ||
-        loop_now_ns(store->loop) < strays->read_until_ns) {
+    if (!stray_trim_is_due(store) || strays->is_trimming || strays->scanning || strays->outdated ||
+        !store_takes_changes(store)) {
         return;
     }
     for (size_t i = 0; i < strays->known.n; i++) {

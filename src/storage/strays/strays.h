@@ -52,6 +52,7 @@ struct stray_dirs {
     bool outdated;   /* another scan is needed */
     bool is_trimming;
     uint64_t trims_at;      /* the value of stats.checkpoints at which strays are compared again */
+    uint64_t listed_ns;     /* of the last stray_dirs_check_files() for all topics; 0: none */
     uint64_t read_until_ns; /* a restore may be reading, so no trim begins before this time */
 };
 
@@ -86,6 +87,9 @@ uint64_t grace_bytes(const struct store *store);
 
 /* Removes the batches from strays that the logs have too (stray_trim.c). */
 void stray_trim_work(struct store *store);
+
+/* Returns true if a stray is being compared, or if stray_trim_work() will look for a stray now. */
+bool stray_trim_is_due(const struct store *store);
 
 /* Like log_dir_parse(), for the names of stray directories only. */
 bool stray_name_parse(struct text name, struct log_dir_name *ret_name);

@@ -393,6 +393,39 @@ static void a_stray_without_a_difference_is_removed(void **state)
     fixture_close(fx);
 }
 
+static bool strays_are_listed(struct fixture *fx)
+{
+    return stray_dirs_are_settled(fx->store);
+}
+
+static void a_listing_waits_for_the_comparison_that_it_causes(void **state)
+{
+    struct fixture *fx = *state;
+    set_aside_and_refill(fx, 100);
+    expect_stray(fx, 0, 500);
+    log_set_high_watermark(fx->log, log_end(fx->log));
+    stray_dirs_check_files(fx->store, &UUID_ZERO);
+    fx->store->strays.listed_ns += 600 * NS_PER_S; /* this machine may be slow */
+    fixture_run(fx, strays_are_listed);
+    assert_int_equal(fx->store->strays.known.n, 0);
+    fixture_close(fx);
+}
+
+static void the_source_of_a_restore_is_not_trimmed(void **state)
+{
+    struct fixture *fx = *state;
+    const struct stray_hold holds[STRAY_HOLDS] = { { .renewed_ms = 1 } };
+    set_aside_and_refill(fx, 100);
+    expect_stray(fx, 0, 500);
+    assert_int_equal(
+        stray_dir_hold(fx->store, fx->store->strays.known.items, holds, fixture_done, fx),
+        -EINPROGRESS);
+    fixture_run_done(fx);
+    log_set_high_watermark(fx->log, log_end(fx->log));
+    expect_stray(fx, 0, 500);
+    fixture_close(fx);
+}
+
 /* Appends a batch of producer 7: 'd' a record, 'c' a commit marker, 'a' an abort marker. */
 static void append_txn(struct fixture *fx, char kind)
 {
@@ -548,6 +581,8 @@ int main(void)
         BOTH_BACKENDS(the_end_of_a_log_is_copied_for_the_operator),
         BOTH_BACKENDS(a_stray_keeps_what_differs_or_is_not_committed),
         BOTH_BACKENDS(a_stray_without_a_difference_is_removed),
+        BOTH_BACKENDS(a_listing_waits_for_the_comparison_that_it_causes),
+        BOTH_BACKENDS(the_source_of_a_restore_is_not_trimmed),
         BOTH_BACKENDS(a_suffix_has_the_records_that_its_markers_commit),
         BOTH_BACKENDS(a_range_has_the_markers_of_its_transactions),
         BOTH_BACKENDS(a_range_does_not_grow_with_the_active_segment),

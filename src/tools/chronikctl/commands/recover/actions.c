@@ -4,6 +4,7 @@
 
 #include "tools/admin/hanging.h"
 #include "tools/admin/requests.h"
+#include "tools/chronikctl/commands/storage/strays.h"
 #include "tools/chronikctl/commands/topics/partition_repair.h"
 
 /* Runs a command without its table. `words` ends with NULL. */
@@ -40,9 +41,22 @@ static const char *action_topic(struct ctl *ctl, const struct recovery_step *ste
 #define ACTION_ALTER(ctl, step, ...)                                                               \
     ACTION_RUN(ctl, "topic", "alter", __VA_ARGS__, "--yes", "--", action_topic(ctl, step))
 
+/* A node removes a stray log by itself once its replica has fetched the same records again. */
 static void action_restore_kept(struct ctl *ctl, const struct recovery_step *step)
 {
-    ACTION_RUN(ctl, "stray", "restore", "--", action_topic(ctl, step));
+    struct stray_rows rows;
+    if (!stray_rows_read_all(ctl, &UUID_ZERO, false, &rows)) {
+        return;
+    }
+    for (size_t i = 0; i < rows.n; i++) {
+        const struct describe_strays_response_stray *log = &rows.items[i].log;
+        if (log->left_ms == STRAY_LEFT_PERMANENT &&
+            text_equal(log->topic, step->finding.fact.topic)) {
+            ACTION_RUN(ctl, "stray", "restore", "--", action_topic(ctl, step));
+            return;
+        }
+    }
+    ctl_note(ctl, "%s has no stray log any more, so nothing is restored", action_topic(ctl, step));
 }
 
 static void action_enable_tiering(struct ctl *ctl, const struct recovery_step *step)
