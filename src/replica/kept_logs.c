@@ -204,6 +204,11 @@ static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct str
     return ends_ms;
 }
 
+static bool kept_policy_is_held(struct grace_policy *policy, const struct stray_dir *dir)
+{
+    return kept_dir_holder(container_of(policy, struct replicas, kept_logs.policy), dir) != NULL;
+}
+
 /* ---- deleting records -------------------------------------------------------------------------*/
 
 static int kept_move_start(struct partition *p, int64_t offset)
@@ -344,6 +349,7 @@ void kept_logs_init(struct replicas *r)
 {
     r->kept_logs.policy = (struct grace_policy){ .applies = kept_policy_applies,
                                                  .ends_ms = kept_policy_ends_ms,
+                                                 .is_held = kept_policy_is_held,
                                                  .expires = kept_policy_expires,
                                                  .makes_room = kept_policy_makes_room,
                                                  .prefix_kept = kept_policy_prefix_kept };

@@ -28,6 +28,10 @@ struct grace_policy {
     /* Returns the wall clock time at which the directory is due, or one of the values above. */
     int64_t (*ends_ms)(struct grace_policy *policy, const struct stray_dir *dir);
 
+    /* Returns true if an unfinished restore holds the directory. Needed if the owner calls
+     * stray_dir_hold(). */
+    bool (*is_held)(struct grace_policy *policy, const struct stray_dir *dir);
+
     /* Returns true if the policy takes over the deletion of the records below `offset`, which have
      * expired. `spares_hidden`: some hidden records have not expired. Optional. */
     bool (*expires)(struct grace_policy *policy, const struct log *log, int64_t offset,

@@ -97,7 +97,7 @@ int stray_dir_drop(struct store *store, const struct stray_dir *dir,
                    void (*done)(void *arg, int error), void *arg);
 
 /* Replaces the directory's STRAY_HOLDS holds durably. Returns like stray_dir_drop(), or -EAGAIN
- * while the store scans or removes directories. */
+ * while the store scans, trims or removes directories. */
 int stray_dir_hold(struct store *store, const struct stray_dir *dir, const struct stray_hold *holds,
                    void (*done)(void *arg, int error), void *arg);
 

@@ -9,7 +9,8 @@
 
 enum {
     STRAY_SCAN_DISCARDS_MAX = 64,
-    STRAY_TRIM_WAIT_S = 2, /* of a listing; the comparison of a large log takes much longer */
+    STRAY_TRIM_PAUSE_S = 60, /* after a request of a restore */
+    STRAY_TRIM_WAIT_S = 2,   /* of a listing; the comparison of a large log takes much longer */
 };
 
 /* ---- the list ---------------------------------------------------------------------------------*/
@@ -210,7 +211,7 @@ void stray_dirs_check_files(struct store *store, const struct uuid *topic_id)
 {
     if (!uuid_is_zero(topic_id)) {
         store->strays.unchecked = *topic_id;
-    } else {
+    } else if (!store->strays.is_trimming) { /* listings do not extend each other's wait */
         store->strays.listed_ns = loop_now_ns(store->loop);
     }
     stray_dirs_scan(store);
@@ -279,7 +280,7 @@ int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stra
         .read = read,
         .bounds = stray_bounds_of(dir),
     };
-    store->strays.read_until_ns = loop_now_ns(store->loop) + 60 * NS_PER_S;
+    store->strays.read_until_ns = loop_now_ns(store->loop) + STRAY_TRIM_PAUSE_S * NS_PER_S;
     store_job_start(store, &op->job, stray_dir_run_read, stray_dir_has_read);
     return -EINPROGRESS;
 }
@@ -307,6 +308,10 @@ int stray_dir_hold(struct store *store, const struct stray_dir *dir, const struc
     struct stray_dirs *strays = &store->strays;
     if (!store_takes_changes(store) || discards_write_to(store, dir->path)) {
         return -EIO;
+    }
+    if (strays->is_trimming && dir->terms.kind == STRAY_KIND_SET_ASIDE) {
+        strays->read_until_ns = loop_now_ns(store->loop) + STRAY_TRIM_PAUSE_S * NS_PER_S;
+        return -EAGAIN;
     }
     if (strays->scanning || strays->is_holding || strays->grace.job != NULL) {
         return -EAGAIN;

@@ -411,6 +411,18 @@ static void a_listing_waits_for_the_comparison_that_it_causes(void **state)
     fixture_close(fx);
 }
 
+static bool is_never_held(struct grace_policy *policy, const struct stray_dir *dir)
+{
+    (void)policy, (void)dir;
+    return false;
+}
+
+static int64_t never_ends_ms(struct grace_policy *policy, const struct stray_dir *dir)
+{
+    (void)policy, (void)dir;
+    return GRACE_PERMANENT;
+}
+
 static void the_source_of_a_restore_is_not_trimmed(void **state)
 {
     struct fixture *fx = *state;
@@ -423,6 +435,23 @@ static void the_source_of_a_restore_is_not_trimmed(void **state)
     fixture_run_done(fx);
     log_set_high_watermark(fx->log, log_end(fx->log));
     expect_stray(fx, 0, 500);
+    struct grace_policy abandoned = { .ends_ms = never_ends_ms, .is_held = is_never_held };
+    store_set_grace_policy(fx->store, &abandoned);
+    expect_stray(fx, 500, 500);
+    fixture_close(fx);
+}
+
+static void a_hold_waits_for_a_running_comparison(void **state)
+{
+    struct fixture *fx = *state;
+    const struct stray_hold holds[STRAY_HOLDS] = { { .renewed_ms = 1 } };
+    set_aside_and_refill(fx, 100);
+    expect_stray(fx, 0, 500);
+    log_set_high_watermark(fx->log, log_end(fx->log));
+    fx->store->strays.trims_at = 0;
+    stray_trim_work(fx->store);
+    assert_int_equal(
+        stray_dir_hold(fx->store, fx->store->strays.known.items, holds, fixture_done, fx), -EAGAIN);
     fixture_close(fx);
 }
 
@@ -583,6 +612,7 @@ int main(void)
         BOTH_BACKENDS(a_stray_without_a_difference_is_removed),
         BOTH_BACKENDS(a_listing_waits_for_the_comparison_that_it_causes),
         BOTH_BACKENDS(the_source_of_a_restore_is_not_trimmed),
+        BOTH_BACKENDS(a_hold_waits_for_a_running_comparison),
         BOTH_BACKENDS(a_suffix_has_the_records_that_its_markers_commit),
         BOTH_BACKENDS(a_range_has_the_markers_of_its_transactions),
         BOTH_BACKENDS(a_range_does_not_grow_with_the_active_segment),

@@ -48,15 +48,18 @@ static void action_restore_kept(struct ctl *ctl, const struct recovery_step *ste
     if (!stray_rows_read_all(ctl, &UUID_ZERO, false, &rows)) {
         return;
     }
+    bool may_exist = stray_rows_note_omissions(ctl, &rows, true);
     for (size_t i = 0; i < rows.n; i++) {
         const struct describe_strays_response_stray *log = &rows.items[i].log;
-        if (log->left_ms == STRAY_LEFT_PERMANENT &&
-            text_equal(log->topic, step->finding.fact.topic)) {
-            ACTION_RUN(ctl, "stray", "restore", "--", action_topic(ctl, step));
-            return;
-        }
+        may_exist |= log->left_ms == STRAY_LEFT_PERMANENT &&
+                     text_equal(log->topic, step->finding.fact.topic);
     }
-    ctl_note(ctl, "%s has no stray log any more, so nothing is restored", action_topic(ctl, step));
+    if (may_exist) {
+        ACTION_RUN(ctl, "stray", "restore", "--", action_topic(ctl, step));
+    } else {
+        ctl_note(ctl, "%s has no stray log any more, so nothing is restored",
+                 action_topic(ctl, step));
+    }
 }
 
 static void action_enable_tiering(struct ctl *ctl, const struct recovery_step *step)

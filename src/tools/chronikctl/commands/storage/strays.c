@@ -181,15 +181,18 @@ bool stray_rows_read_all(struct ctl *ctl, const struct uuid *topic_id, bool with
     return is_complete;
 }
 
-void stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, bool is_complete)
+bool stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, bool is_complete)
 {
     if (rows->n_nodes == 0) {
-        return;
+        return true;
     }
     const struct describe_cluster_response *cluster =
         admin_try(&ctl->admin, admin_begin_describe_cluster(&ctl->admin, true));
+    bool has_omissions = !is_complete || cluster == NULL;
     for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
-        if (stray_rows_node(rows, cluster->brokers[i].broker_id) == NULL) {
+        const struct stray_node *node = stray_rows_node(rows, cluster->brokers[i].broker_id);
+        has_omissions |= node == NULL || node->has_offline;
+        if (node == NULL) {
             ctl_note(ctl, "node %d is offline, so the logs on its disks are not listed",
                      cluster->brokers[i].broker_id);
         }
@@ -197,6 +200,7 @@ void stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, b
     if (!is_complete) {
         ctl_note(ctl, "the list is incomplete, because a node has not sent its part");
     }
+    return has_omissions;
 }
 
 /* The strays of a deleted topic are selected only by name. */

@@ -81,8 +81,9 @@ const struct describe_strays_response *stray_rows_page(struct ctl *ctl, int32_t 
 bool stray_rows_read_all(struct ctl *ctl, const struct uuid *topic_id, bool with_bucket,
                          struct stray_rows *rows);
 
-/* Names the nodes that the rows do not cover. `is_complete` is the result of their reading. */
-void stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, bool is_complete);
+/* Names the nodes that the rows do not cover. `is_complete` is the result of their reading.
+ * Returns true if a node or a disk may be missing. */
+bool stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, bool is_complete);
 
 /* Returns the unique part of <topic>-<partition>.<id>-stray; of another name, the path. */
 struct text stray_row_id(const struct stray_row *row);
