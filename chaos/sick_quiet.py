@@ -16,8 +16,8 @@ from stage import Stage
 TOPIC = "quiet"
 EARLY, LATE = range(3), range(3, 6)  # its partitions; each node leads one of each kind
 N_IDS = 9  # of each internal topic. Consecutive ids have different partitions, on all nodes.
-OFFSET_COMMIT, FIND_COORDINATOR, INIT_PRODUCER_ID = 8, 10, 22
-RETRY_S, TIMEOUT_S = 0.2, 30
+OFFSET_COMMIT, FIND_COORDINATOR, API_VERSIONS, INIT_PRODUCER_ID = 8, 10, 18, 22
+RETRY_S, SETUP_S, TIMEOUT_S = 0.2, 2, 30
 
 
 def find_leader(partition: int, connection: socket.socket) -> int:
@@ -77,6 +77,9 @@ class QuietWrites:
                     with socket.create_connection(self._address(asked), 1) as connection:
                         node = find(connection)
                     with socket.create_connection(self._address(node), 1) as connection:
+                        # Like real clients, write only to a node that has accepted the connection.
+                        connection.settimeout(SETUP_S)
+                        wire.request(connection, API_VERSIONS, 0, b"")
                         connection.settimeout(TIMEOUT_S)
                         if write(connection) == 0:
                             ends.append(time.monotonic())
