@@ -206,7 +206,13 @@ static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct str
 
 static bool kept_policy_is_held(struct grace_policy *policy, const struct stray_dir *dir)
 {
-    return kept_dir_holder(container_of(policy, struct replicas, kept_logs.policy), dir) != NULL;
+    struct replicas *r = container_of(policy, struct replicas, kept_logs.policy);
+    for (size_t i = 0; dir->holds != NULL && i < STRAY_HOLDS; i++) {
+        if (kept_hold_is_active(r, dir->terms.delay_ms, &dir->holds[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- deleting records -------------------------------------------------------------------------*/

@@ -183,6 +183,36 @@ static void a_log_that_shares_nothing_with_an_unclean_leader_is_kept(void **stat
     replica_fixture_release(&fx);
 }
 
+static bool hold_protects_stray(struct uuid target)
+{
+    struct replicas *r = &fx.nodes[2].replicas;
+    struct stray_hold holds[STRAY_HOLDS];
+    struct stray_dir dir = { .terms = { .kind = STRAY_KIND_SET_ASIDE, .delay_ms = -1 } };
+    kept_renew_hold(r, &dir, &target, holds);
+    dir.holds = holds;
+    return r->kept_logs.policy.is_held(&r->kept_logs.policy, &dir);
+}
+
+static void a_stray_is_held_while_its_restore_may_be_unfinished(void **state)
+{
+    const struct uuid unknown = { { 99 } };
+    (void)state;
+    replica_fixture_init(&fx, 1);
+    make_topic(&fx, 3, true);
+    struct image_topic *target = (struct image_topic *)image_topic(fx.image, text_of("t"));
+    target->restored_from = unknown;
+    assert_true(hold_protects_stray(target->id));
+    target->restored_from = UUID_ZERO;
+    assert_false(hold_protects_stray(target->id));
+
+    fx.nodes[2].replicas.lease_until_ns = UINT64_MAX;
+    assert_false(hold_protects_stray(unknown));
+    fx.nodes[2].replicas.lease_until_ns = 0; /* the metadata may be behind */
+    assert_true(hold_protects_stray(unknown));
+    assert_true(hold_protects_stray(UUID_ZERO)); /* as if all other holds were in use */
+    replica_fixture_release(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +224,7 @@ int main(void)
         cmocka_unit_test(a_snapshot_invents_no_unclean_election),
         cmocka_unit_test(a_suffix_is_kept_only_if_an_elected_disk_may_lack_it),
         cmocka_unit_test(a_log_that_shares_nothing_with_an_unclean_leader_is_kept),
+        cmocka_unit_test(a_stray_is_held_while_its_restore_may_be_unfinished),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
