@@ -82,6 +82,7 @@ static bool stray_rows_of_node(struct ctl *ctl, struct stray_node *node,
             buf_put(rows, &row, sizeof row);
         }
         node->has_offline |= page->has_offline;
+        node->is_scanning |= !page->is_settled;
         node->room += page->directory != request.directory ? page->room : 0;
         node->margin += page->directory != request.directory ? page->margin : 0;
         request.directory = page->directory;

@@ -12,6 +12,7 @@
 struct stray_node {
     int32_t id;
     bool has_offline; /* log directories, whose logs are not listed */
+    bool is_scanning; /* its list may lack recent logs */
     int64_t room;     /* bytes, if all grace periods end; negative: the node is too old to tell */
     int64_t margin;   /* with less room, the node removes kept logs early */
 };
