@@ -128,7 +128,7 @@ def sampling(site: Site) -> Iterator[resources.Series]:
                 second = time.monotonic() - begin
                 found = {"bucket": {"objects": float(resources.count_files(site.bucket))}}
                 for broker in site.nodes.values():
-                    with contextlib.suppress(OSError, KeyError, AttributeError):  # it is down
+                    with contextlib.suppress(OSError, KeyError):  # the node is ending
                         found[broker.name] = resources.measure(broker, site.gauge(broker))
                 for owner, figures in found.items():
                     for figure, value in figures.items():

@@ -41,8 +41,11 @@ def count_files(folder: str) -> int:
 
 
 def measure(broker: Chronikd, gauge: str) -> dict[str, float]:
-    """`gauge` is the file of tests/bench/heap_gauge.c."""
-    process = pathlib.Path("/proc/%d" % broker.pid())
+    """`gauge` is the file of tests/bench/heap_gauge.c. A node that is down has no figures."""
+    pid = broker.pid()
+    if pid is None:
+        return {}
+    process = pathlib.Path("/proc/%d" % pid)
     status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
     return {"resident_mib": int(status["RssAnon"].split()[0]) / 1024,
             "heap_mib": int.from_bytes(pathlib.Path(gauge).read_bytes(), sys.byteorder) / 2**20,
