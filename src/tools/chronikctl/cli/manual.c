@@ -41,10 +41,10 @@ static const struct {
       "Data goes to standard output, and all other messages go to standard error. With `--json`, "
       "each line is a JSON object, whose fields `chronikctl help COMMAND` lists. Later releases "
       "may add fields, but never rename them. Field names end in `_ms` for times and in `_bytes` "
-      "for sizes, and null means that a value is unknown. A failure is an object with the fields "
-      "`error` and `message`. To fit a list into a terminal, chronikctl shortens long names in the "
-      "middle, omits the last columns, and sends long lists to `$PAGER`. Output to a pipe is "
-      "always complete." },
+      "for sizes, and null means that a value is unknown. A refusal by the cluster is an object "
+      "with the fields `error` and `message`. Other failures print no object, so check the exit "
+      "code. To fit a list into a terminal, chronikctl shortens long names in the middle, omits "
+      "the last columns, and sends long lists to `$PAGER`. Output to a pipe is always complete." },
     { "Waiting",
       "After a command has waited for a second, it reports on standard error what it is waiting "
       "for, and which brokers it has reached. Ctrl-C ends the command within two seconds." },
