@@ -228,11 +228,13 @@ void mirror_warn_of_split_groups(struct ctl *ctl,
         }
     }
     if (n > 0) {
+        const char *check =
+            ctl_offer(ctl, "`chronikctl mirror groups {value} --wait`", .value = mirror->name);
         ctl_note(ctl,
                  "warning: these groups are split, and may read records twice: %.*s%s. Before they "
-                 "move, run %s: chronikctl mirror groups %.*s --wait",
+                 "move, run %s: %s",
                  (int)names.len, (char *)names.data, n > MIRROR_NAMED_MAX ? " and more" : "", where,
-                 TEXT_ARG(mirror->name));
+                 check);
     }
     buf_release(&names);
 }

@@ -45,15 +45,9 @@ static const char *action_topic(struct ctl *ctl, const struct recovery_step *ste
 static void action_restore_kept(struct ctl *ctl, const struct recovery_step *step)
 {
     struct stray_rows rows;
-    if (!stray_rows_read_all(ctl, &UUID_ZERO, false, &rows)) {
+    if (!stray_rows_read_all(ctl, &UUID_ZERO, false, &rows) ||
+        !stray_rows_are_current(ctl, &rows)) {
         return;
-    }
-    for (size_t i = 0; i < rows.n_nodes; i++) {
-        if (rows.nodes[i].is_scanning) {
-            ctl_fail(ctl, CTL_FAILED, "node %d has not listed all of its stray logs yet: try again",
-                     rows.nodes[i].id);
-            return;
-        }
     }
     bool may_exist = stray_rows_note_omissions(ctl, &rows, true);
     for (size_t i = 0; i < rows.n; i++) {

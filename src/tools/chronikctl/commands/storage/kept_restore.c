@@ -149,6 +149,9 @@ static void kept_restore_chosen(struct ctl *ctl, const struct kept_list *list)
             n_logs += item->deleted == NULL;
         }
     }
+    if (n_logs > 0 && !stray_rows_are_current(ctl, &list->rows)) {
+        return;
+    }
     const struct stray_row *records = queue.end;
     kept_enqueue_records(&queue, list);
     for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {

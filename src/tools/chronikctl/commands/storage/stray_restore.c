@@ -421,7 +421,8 @@ void run_stray_restore(struct ctl *ctl)
 {
     struct stray_rows rows;
     if ((!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
-        !stray_rows_read(ctl, &rows) || !stray_rows_cover_names(ctl, &rows)) {
+        !stray_rows_read(ctl, &rows) || !stray_rows_are_current(ctl, &rows) ||
+        !stray_rows_cover_names(ctl, &rows)) {
         return;
     }
     struct restore_queue queue = { .first = rows.items,

@@ -42,20 +42,29 @@ static int stray_row_compare(const void *x, const void *y)
     return text_compare(a->path, b->path);
 }
 
+/* Like stray_rows_page(), but does not wait. */
+static const struct describe_strays_response *
+stray_rows_request(struct ctl *ctl, int32_t node, struct describe_strays_request *request)
+{
+    request->is_confined = admin_is_confined(&ctl->admin, ACL_DESCRIBE);
+    const struct describe_strays_response *page =
+        admin_request(&ctl->admin, &wire_describe_strays, 0, node, request);
+    request->rescans = false;
+    if (page != NULL && page->error != KAFKA_NONE) {
+        ctl_refused(ctl, "node", arena_printf(&ctl->admin.arena, "%d", node), page->error,
+                    TEXT_NULL);
+        return NULL;
+    }
+    return page;
+}
+
 const struct describe_strays_response *stray_rows_page(struct ctl *ctl, int32_t node,
                                                        struct describe_strays_request *request)
 {
-    request->is_confined = admin_is_confined(&ctl->admin, ACL_DESCRIBE);
     struct polling polling = polling_begin(&ctl->admin, STRAY_SCAN);
     const struct describe_strays_response *page;
     do {
-        page = admin_request(&ctl->admin, &wire_describe_strays, 0, node, request);
-        request->rescans = false;
-        if (page != NULL && page->error != KAFKA_NONE) {
-            ctl_refused(ctl, "node", arena_printf(&ctl->admin.arena, "%d", node), page->error,
-                        TEXT_NULL);
-            return NULL;
-        }
+        page = stray_rows_request(ctl, node, request);
         if (page == NULL || page->is_settled) {
             return page;
         }
@@ -69,26 +78,37 @@ const struct describe_strays_response *stray_rows_page(struct ctl *ctl, int32_t 
     return page;
 }
 
+/* Only the first page of a directory waits for its scan. Later pages come from a list that is at
+ * least as recent, even if another scan is running. */
 static bool stray_rows_of_node(struct ctl *ctl, struct stray_node *node,
                                const struct uuid *topic_id, struct buf *rows)
 {
     struct describe_strays_request request = { .after = text_of(""),
                                                .rescans = true,
                                                .topic_id = *topic_id };
-    const struct describe_strays_response *page;
-    while (request.directory >= 0 && (page = stray_rows_page(ctl, node->id, &request)) != NULL) {
+    for (int32_t begun = -1; request.directory >= 0;) {
+        bool is_first = request.directory != begun;
+        begun = request.directory;
+        const struct describe_strays_response *page =
+            is_first ? stray_rows_page(ctl, node->id, &request)
+                     : stray_rows_request(ctl, node->id, &request);
+        if (page == NULL) {
+            return false;
+        }
         for (int32_t i = 0; i < page->n_strays; i++) {
             const struct stray_row row = { .node = node->id, .log = page->strays[i] };
             buf_put(rows, &row, sizeof row);
         }
         node->has_offline |= page->has_offline;
-        node->is_scanning |= !page->is_settled;
-        node->room += page->directory != request.directory ? page->room : 0;
-        node->margin += page->directory != request.directory ? page->margin : 0;
+        if (is_first) {
+            node->is_scanning |= !page->is_settled;
+            node->room += page->room;
+            node->margin += page->margin;
+        }
         request.directory = page->directory;
         request.after = page->after;
     }
-    return request.directory < 0;
+    return true;
 }
 
 /* One node's view of records that the metadata describes. Only a partition's leader acts on these
@@ -202,6 +222,20 @@ bool stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, b
         ctl_note(ctl, "the list is incomplete, because a node has not sent its part");
     }
     return has_omissions;
+}
+
+bool stray_rows_are_current(struct ctl *ctl, const struct stray_rows *rows)
+{
+    for (size_t i = 0; i < rows->n_nodes; i++) {
+        if (rows->nodes[i].is_scanning && !args_has(&ctl->args, FLAG_FORCE)) {
+            ctl_fail(ctl, CTL_FAILED,
+                     "node %d has not listed all of its stray logs yet: try again, or restore only "
+                     "the listed logs with chronikctl kept restore --force",
+                     rows->nodes[i].id);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* The strays of a deleted topic are selected only by name. */

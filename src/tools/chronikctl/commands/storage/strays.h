@@ -86,6 +86,10 @@ bool stray_rows_read_all(struct ctl *ctl, const struct uuid *topic_id, bool with
  * Returns true if a node or a disk may be missing. */
 bool stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, bool is_complete);
 
+/* Returns false after reporting that a node is still scanning a disk, so that a topic made from the
+ * rows could lack partitions. --force accepts that risk. */
+bool stray_rows_are_current(struct ctl *ctl, const struct stray_rows *rows);
+
 /* Returns the unique part of <topic>-<partition>.<id>-stray; of another name, the path. */
 struct text stray_row_id(const struct stray_row *row);
 
