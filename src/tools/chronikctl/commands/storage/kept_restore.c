@@ -94,13 +94,24 @@ static bool kept_offsets_are_clear(struct ctl *ctl, const struct kept_list *list
     return true;
 }
 
-/* Returns false after reporting gaps. Sources that were chosen one by one need not join. */
+/* Returns true for a stray log or a removed replica. */
+static bool kept_item_is_log(const struct kept_item *item)
+{
+    return item->deleted == NULL && item->offsets == NULL && !kept_item_has_records(item);
+}
+
+/* Returns false after reporting gaps, or logs that may not be listed yet. Sources that were chosen
+ * one by one need not join. */
 static bool kept_choice_is_complete(struct ctl *ctl, const struct kept_list *list)
 {
     bool is_complete = true;
     for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
         if (item->is_chosen && item->is_series) {
             is_complete &= kept_gaps_check(ctl, &list->rows, item->rows, item->n_rows);
+        } else if (item->is_chosen && kept_item_is_log(item) &&
+                   stray_row_is_named_by_topic(ctl, item->rows) &&
+                   !stray_rows_are_current(ctl, &list->rows)) {
+            return false;
         }
     }
     return is_complete;
@@ -146,11 +157,8 @@ static void kept_restore_chosen(struct ctl *ctl, const struct kept_list *list)
     for (const struct kept_item *item = list->items; item < list->items + list->n; item++) {
         if (item->is_chosen && item->offsets == NULL && !kept_item_has_records(item)) {
             kept_enqueue(&queue, item);
-            n_logs += item->deleted == NULL;
+            n_logs += kept_item_is_log(item);
         }
-    }
-    if (n_logs > 0 && !stray_rows_are_current(ctl, &list->rows)) {
-        return;
     }
     const struct stray_row *records = queue.end;
     kept_enqueue_records(&queue, list);

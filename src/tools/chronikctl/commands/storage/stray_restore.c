@@ -421,9 +421,13 @@ void run_stray_restore(struct ctl *ctl)
 {
     struct stray_rows rows;
     if ((!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
-        !stray_rows_read(ctl, &rows) || !stray_rows_are_current(ctl, &rows) ||
-        !stray_rows_cover_names(ctl, &rows)) {
+        !stray_rows_read(ctl, &rows) || !stray_rows_cover_names(ctl, &rows)) {
         return;
+    }
+    for (const struct stray_row *row = rows.items; row < rows.items + rows.n; row++) {
+        if (stray_row_is_named_by_topic(ctl, row) && !stray_rows_are_current(ctl, &rows)) {
+            return;
+        }
     }
     struct restore_queue queue = { .first = rows.items,
                                    .end = rows.items + rows.n,

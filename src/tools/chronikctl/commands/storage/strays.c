@@ -238,6 +238,16 @@ bool stray_rows_are_current(struct ctl *ctl, const struct stray_rows *rows)
     return true;
 }
 
+bool stray_row_is_named_by_topic(const struct ctl *ctl, const struct stray_row *row)
+{
+    for (size_t k = 0; k < ctl->args.n_names; k++) {
+        if (ctl_name_matches(ctl, ctl->args.names[k], row->log.topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The strays of a deleted topic are selected only by name. */
 bool stray_rows_read(struct ctl *ctl, struct stray_rows *rows)
 {

@@ -90,6 +90,10 @@ bool stray_rows_note_omissions(struct ctl *ctl, const struct stray_rows *rows, b
  * rows could lack partitions. --force accepts that risk. */
 bool stray_rows_are_current(struct ctl *ctl, const struct stray_rows *rows);
 
+/* Returns true if the command line has the row's topic. A name selects logs that may not be listed
+ * yet, whereas an id does not. */
+bool stray_row_is_named_by_topic(const struct ctl *ctl, const struct stray_row *row);
+
 /* Returns the unique part of <topic>-<partition>.<id>-stray; of another name, the path. */
 struct text stray_row_id(const struct stray_row *row);
 
