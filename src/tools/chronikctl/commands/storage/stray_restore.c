@@ -255,7 +255,7 @@ static enum restoration_fate restoration_retire(struct restoration *r, const str
         return RESTORE_KEPT;
     }
     if (error == KAFKA_NONE) {
-        return stray_row_drop(r->ctl, row) ? RESTORE_DONE : RESTORE_KEPT;
+        return stray_row_retire(r->ctl, row) ? RESTORE_DONE : RESTORE_KEPT;
     }
     bool differs = error == KAFKA_INVALID_RECORD && row != source;
     if (differs && r->takes_all && row->log.left_ms == STRAY_LEFT_PERMANENT) {

@@ -299,24 +299,49 @@ void stray_add_owner_rights(struct admin *admin, struct rights *rights, struct t
     rights_add(admin, rights, ACL_TOPIC, topic, ACL_DELETE);
 }
 
+static struct client_call *stray_row_begin_drop(struct ctl *ctl, const struct stray_row *row)
+{
+    struct alter_stray_request *request = ctl_items(ctl, 1, alter_stray_request);
+    *request = (struct alter_stray_request){ .path = row->log.path,
+                                             .action = STRAY_DROP,
+                                             .topic = text_of("") };
+    return admin_begin(&ctl->admin, &wire_alter_stray, 0, row->node, request);
+}
+
+/* A grace period may have ended since the row was read. */
+static bool stray_row_is_gone(const struct stray_row *row, const struct alter_stray_response *drop)
+{
+    return drop != NULL &&
+           (drop->error == KAFKA_NONE ||
+            (drop->error == KAFKA_RESOURCE_NOT_FOUND && row->log.left_ms != STRAY_LEFT_PERMANENT));
+}
+
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)
 {
-    const struct alter_stray_request request = { .path = row->log.path,
-                                                 .action = STRAY_DROP,
-                                                 .topic = text_of("") };
     if (!stray_row_has_node(ctl, row)) {
         return false;
     }
     const struct alter_stray_response *response =
-        admin_request(&ctl->admin, &wire_alter_stray, 0, row->node, &request);
-    if (response != NULL && response->error == KAFKA_RESOURCE_NOT_FOUND &&
-        row->log.left_ms != STRAY_LEFT_PERMANENT) {
-        return true; /* its grace period has ended meanwhile */
-    }
-    if (response != NULL && response->error != KAFKA_NONE) {
+        admin_finish(&ctl->admin, stray_row_begin_drop(ctl, row));
+    bool is_gone = stray_row_is_gone(row, response);
+    if (response != NULL && !is_gone) {
         ctl_refused(ctl, "stray log", row->log.path, response->error, TEXT_NULL);
     }
-    return response != NULL && response->error == KAFKA_NONE;
+    return is_gone;
+}
+
+bool stray_row_retire(struct ctl *ctl, const struct stray_row *row)
+{
+    struct client_call *call = stray_row_begin_drop(ctl, row);
+    admin_wait(&ctl->admin);
+    nodes_await(&ctl->admin, call);
+    bool is_gone = stray_row_is_gone(row, admin_try(&ctl->admin, call));
+    if (!is_gone) {
+        ctl_note(ctl, "node %d has not dropped the redundant log %.*s; to remove the log, run %s",
+                 row->node, TEXT_ARG(row->log.path),
+                 ctl_offer(ctl, "`chronikctl kept drop {value}`", .value = stray_row_id(row)));
+    }
+    return is_gone;
 }
 
 static void stray_row_put(struct ctl *ctl, const struct stray_row *row)

@@ -119,4 +119,8 @@ void stray_add_owner_rights(struct admin *admin, struct rights *rights, struct t
 /* Returns false after reporting a failure. */
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row);
 
+/* Drops a log that a finished restore has made redundant. Returns false after a note that the log
+ * stays. The command does not fail, because repeating it would restore the records again. */
+bool stray_row_retire(struct ctl *ctl, const struct stray_row *row);
+
 #endif
