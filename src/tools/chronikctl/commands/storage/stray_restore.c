@@ -121,8 +121,9 @@ static void restoration_note_limits(const struct restoration *r)
 {
     struct admin *admin = &r->ctl->admin;
     struct text keys[] = { text_of("retention.ms"), text_of("retention.bytes") };
-    const struct describe_configs_response *response = admin_describe_configs(
-        admin, admin_resource(admin, RESOURCE_TOPIC, r->to.name), keys, countof(keys));
+    const struct admin_resources topic = admin_resource(admin, RESOURCE_TOPIC, r->to.name);
+    const struct describe_configs_response *response =
+        admin_try(admin, admin_begin_describe_configs(admin, topic, keys, countof(keys), false));
     for (int32_t i = 0;
          response != NULL && response->n_results == 1 && i < response->results->n_configs; i++) {
         const struct describe_configs_response_config *config = &response->results->configs[i];
@@ -200,6 +201,10 @@ static bool restoration_compare(struct log_restore *restore)
         if (row->log.end <= source->log.end) {
             r->comparisons[i] = log_restore_compare(&r->to, row);
         }
+        if (r->comparisons[i] == KAFKA_NETWORK_EXCEPTION) { /* reported */
+            ctl_note(r->ctl, "%.*s takes no writes yet: repeat the command", TEXT_ARG(r->to.name));
+            return false;
+        }
         differs |= row == source && r->comparisons[i] != KAFKA_NONE;
     }
     if (differs) {
@@ -255,7 +260,7 @@ static enum restoration_fate restoration_retire(struct restoration *r, const str
         return RESTORE_KEPT;
     }
     if (error == KAFKA_NONE) {
-        return stray_row_retire(r->ctl, row) ? RESTORE_DONE : RESTORE_KEPT;
+        return stray_row_retire(r->ctl, r->queue, row) ? RESTORE_DONE : RESTORE_KEPT;
     }
     bool differs = error == KAFKA_INVALID_RECORD && row != source;
     if (differs && r->takes_all && row->log.left_ms == STRAY_LEFT_PERMANENT) {

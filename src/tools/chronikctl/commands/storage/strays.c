@@ -308,14 +308,6 @@ static struct client_call *stray_row_begin_drop(struct ctl *ctl, const struct st
     return admin_begin(&ctl->admin, &wire_alter_stray, 0, row->node, request);
 }
 
-/* A grace period may have ended since the row was read. */
-static bool stray_row_is_gone(const struct stray_row *row, const struct alter_stray_response *drop)
-{
-    return drop != NULL &&
-           (drop->error == KAFKA_NONE ||
-            (drop->error == KAFKA_RESOURCE_NOT_FOUND && row->log.left_ms != STRAY_LEFT_PERMANENT));
-}
-
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)
 {
     if (!stray_row_has_node(ctl, row)) {
@@ -323,25 +315,41 @@ bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)
     }
     const struct alter_stray_response *response =
         admin_finish(&ctl->admin, stray_row_begin_drop(ctl, row));
-    bool is_gone = stray_row_is_gone(row, response);
-    if (response != NULL && !is_gone) {
+    if (response != NULL && response->error == KAFKA_RESOURCE_NOT_FOUND &&
+        row->log.left_ms != STRAY_LEFT_PERMANENT) {
+        return true; /* its grace period has ended meanwhile */
+    }
+    if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "stray log", row->log.path, response->error, TEXT_NULL);
     }
-    return is_gone;
+    return response != NULL && response->error == KAFKA_NONE;
 }
 
-bool stray_row_retire(struct ctl *ctl, const struct stray_row *row)
+bool stray_row_retire(struct ctl *ctl, struct restore_queue *queue, const struct stray_row *row)
 {
+    for (const struct lost_node *lost = queue->lost; lost != NULL; lost = lost->next) {
+        if (lost->id == row->node) {
+            return false;
+        }
+    }
     struct client_call *call = stray_row_begin_drop(ctl, row);
     admin_wait(&ctl->admin);
     nodes_await(&ctl->admin, call);
-    bool is_gone = stray_row_is_gone(row, admin_try(&ctl->admin, call));
-    if (!is_gone) {
-        ctl_note(ctl, "node %d has not dropped the redundant log %.*s; to remove the log, run %s",
-                 row->node, TEXT_ARG(row->log.path),
-                 ctl_offer(ctl, "`chronikctl kept drop {value}`", .value = stray_row_id(row)));
+    const struct alter_stray_response *response = admin_try(&ctl->admin, call);
+    if (response == NULL) {
+        const struct lost_node lost = { .id = row->node, .next = queue->lost };
+        queue->lost = arena_dup(&ctl->admin.arena, &lost, sizeof lost);
+        ctl_note(ctl, "node %d may still keep redundant logs (%s): see %s", row->node,
+                 client_call_error_text(call),
+                 ctl_offer(ctl, "`chronikctl kept list {value}`", .value = row->log.topic));
+        return false;
     }
-    return is_gone;
+    if (response->error != KAFKA_NONE && response->error != KAFKA_RESOURCE_NOT_FOUND) {
+        ctl_note(ctl, "the redundant log %.*s stays on node %d: %s", TEXT_ARG(row->log.path),
+                 row->node, kafka_error_text(response->error));
+        return false;
+    }
+    return true;
 }
 
 static void stray_row_put(struct ctl *ctl, const struct stray_row *row)

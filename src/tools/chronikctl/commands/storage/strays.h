@@ -57,11 +57,18 @@ static inline const struct stray_node *stray_rows_node(const struct stray_rows *
     return NULL;
 }
 
+/* A node that has not responded to a drop. Each further drop could wait for a whole timeout. */
+struct lost_node {
+    int32_t id;
+    const struct lost_node *next;
+};
+
 /* The logs that one command restores, in that order. One restore must not displace the sources of
  * the following restores, or of those that were refused. */
 struct restore_queue {
     struct stray_row *first, *end;
     struct stray_row *next; /* the first log of the following restore */
+    const struct lost_node *lost;
 
     /* Private to the files of log_restore.h. */
     struct stray_row *unbegun;   /* the current restore's first log until it begins; or NULL */
@@ -120,7 +127,7 @@ void stray_add_owner_rights(struct admin *admin, struct rights *rights, struct t
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row);
 
 /* Drops a log that a finished restore has made redundant. Returns false after a note that the log
- * stays. The command does not fail, because repeating it would restore the records again. */
-bool stray_row_retire(struct ctl *ctl, const struct stray_row *row);
+ * may stay. The command does not fail, because repeating it would restore the records again. */
+bool stray_row_retire(struct ctl *ctl, struct restore_queue *queue, const struct stray_row *row);
 
 #endif

@@ -316,7 +316,7 @@ static void undeletion_retire(const struct undeletion *u)
                           (row == source || !u->to.has_hole) && undeletion_is_complete(u, row) &&
                           row->log.end <= source->log.end;
         if (stray_row_is_unused(row) || is_covered) {
-            stray_row_retire(u->ctl, row);
+            stray_row_retire(u->ctl, u->to.queue, row);
         } else {
             ctl_note(u->ctl,
                      "node %d still keeps the log %.*s, which may have other records of partition "
