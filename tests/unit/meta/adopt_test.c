@@ -545,6 +545,22 @@ static void topics_are_settled_only_when_all_nodes_have_reported(void **state)
     assert_int_equal(decide_report(t, 2), DECIDE_LATER);
 }
 
+/* The controller that has formed the cluster remembers that the third node asked to register. */
+static void a_removed_voter_is_not_awaited(void **state)
+{
+    struct adopt_case *t = *state;
+    struct controller *c = &t->base.c;
+    const struct command_remove_broker removal = { .id = 3, .epoch = t->requests[2].epoch };
+    c->formation.registrants = mem_zalloc(sizeof *c->formation.registrants);
+    c->formation.registrants->node = 3;
+    c->formation.n_registrants = 1;
+    c->adoption.n_reports = 2;
+    assert_int_equal(decide_report(t, 1), DECIDE_LATER);
+    apply_one(t->base.image, COMMAND_REMOVE_BROKER, &removal);
+    assert_true(image_is_removed(t->base.image, 3));
+    settle_report(t, 1);
+}
+
 static void the_first_adoption_waits_for_an_observer_that_is_down(void **state)
 {
     struct adopt_case *t = *state;
@@ -655,6 +671,7 @@ int main(void)
         ONE_NODE(giving_up_the_isr_does_not_elect_an_outdated_replica),
         THREE_NODES(a_new_cluster_begins_with_its_majority),
         THREE_NODES(topics_are_settled_only_when_all_nodes_have_reported),
+        THREE_NODES(a_removed_voter_is_not_awaited),
         THREE_NODES(the_first_adoption_waits_for_an_observer_that_is_down),
         THREE_NODES(topics_have_replicas_on_nodes_that_are_still_to_come),
         THREE_NODES(each_replica_that_is_brought_may_lead),
