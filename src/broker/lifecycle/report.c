@@ -454,11 +454,12 @@ void report_start(struct broker *broker)
 
 void report_name_missing(const struct broker *broker, struct buf *to)
 {
+    const struct image *image = meta_image(broker->meta);
     struct meta_quorum quorum;
     meta_quorum(broker->meta, &quorum);
     for (unsigned i = 0; i < quorum.n_voters; i++) {
         int32_t id = quorum.voters[i].id;
-        if (image_broker(meta_image(broker->meta), id) == NULL) {
+        if (image_broker(image, id) == NULL && !image_is_removed(image, id)) {
             buf_printf(to, "%s%" PRId32, to->len > 0 ? ", " : "", id);
         }
     }

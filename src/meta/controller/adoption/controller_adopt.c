@@ -150,7 +150,7 @@ static bool may_adopt(const struct controller *c)
             n_reported++;
         } else if (image_is_removed(c->image, node->id) ||
                    node_set_has(&c->adoption.kafka.given_up, node->id)) {
-            continue; /* it never reports, although it may vote until another node serves */
+            continue; /* it will not report; a removed node votes until its successor serves */
         } else if (found || (b == NULL ? has_asked_to_register(c, node->id)
                                        : !controller_broker_is_gone(c, b))) {
             return false;
