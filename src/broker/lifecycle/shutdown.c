@@ -126,15 +126,17 @@ static void shutdown_announced(void *arg, enum kafka_error error, const void *re
 {
     struct broker *broker = arg;
     (void)response;
-    if (error != KAFKA_NONE) {
+    if (error == KAFKA_NONE) {
+        shutdown_poll_leadership(&broker->shutdown.poll);
+        return;
+    }
+    if (broker->shutdown.had_leaders) {
         diag_warn(broker->diag, DIAG_BROKER,
                   "leadership was not handed over: no controller answered; new leaders are elected "
                   "once this node is found to be down error=%s",
                   kafka_error_name(error));
-        stop_server(broker);
-    } else {
-        shutdown_poll_leadership(&broker->shutdown.poll);
     }
+    stop_server(broker);
 }
 
 /* Asks the controller to move the leadership of all partitions to in-sync replicas. Requests are

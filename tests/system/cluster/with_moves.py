@@ -150,6 +150,8 @@ def a_cluster_of_one_grows_and_a_node_is_replaced(test):
     wait_until(lambda: not removed.alive(), 20, "the process of the removed node ends")
     if "this node was removed from the cluster" not in removed.output():
         raise Failed("it ended, and said %r" % removed.output()[-1000:])
+    if "leadership was not handed over" in removed.output():
+        raise Failed("a node without partitions warned about its leaders")
     removed.kill()
     removed.ends_with(78, "this node was removed from the cluster")
     cluster[leaves].kill()  # and one that is gone is removed at once
