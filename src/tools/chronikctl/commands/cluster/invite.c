@@ -215,6 +215,11 @@ void run_invite(struct ctl *ctl)
                  "%.*s: only this machine gets there; for others, start the node with --listen "
                  "0.0.0.0:9092 first",
                  (int)invitation.servers.len, (char *)invitation.servers.data);
+    } else if (invitation.servers.len > 0 && invitation.is_near) {
+        ctl_note(ctl,
+                 "if these nodes run on loopback without a secret, a new node needs no invitation: "
+                 "start it with --join %.*s",
+                 (int)invitation.servers.len, (char *)invitation.servers.data);
     }
     buf_release(&invitation.servers);
 }
