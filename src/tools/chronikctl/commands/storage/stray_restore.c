@@ -184,7 +184,8 @@ static bool restoration_create(struct restoration *r)
 }
 
 /* Opening the topic ends the holds, so the logs are compared first. A source that differs stays,
- * and gets a whole grace period. */
+ * and gets a whole grace period. If a missing answer fails the command, the topic stays closed, so
+ * that a repeated command continues with the same topic. */
 static bool restoration_compare(struct log_restore *restore)
 {
     struct restoration *r = container_of(restore, struct restoration, to);
@@ -201,7 +202,12 @@ static bool restoration_compare(struct log_restore *restore)
         if (row->log.end <= source->log.end) {
             r->comparisons[i] = log_restore_compare(&r->to, row);
         }
-        if (r->comparisons[i] == KAFKA_NETWORK_EXCEPTION) { /* reported */
+        bool has_stalled = row == source && r->comparisons[i] == KAFKA_REQUEST_TIMED_OUT;
+        if (has_stalled) {
+            ctl_refused(r->ctl, "stray log", row->log.path, KAFKA_REQUEST_TIMED_OUT,
+                        log_restore_error_text(row, KAFKA_REQUEST_TIMED_OUT));
+        }
+        if (has_stalled || r->comparisons[i] == KAFKA_NETWORK_EXCEPTION) { /* reported */
             ctl_note(r->ctl, "%.*s takes no writes yet: repeat the command", TEXT_ARG(r->to.name));
             return false;
         }

@@ -156,7 +156,10 @@ static bool undeletion_create(struct undeletion *u)
         ctl_note(ctl, "give the deleted topic another name: chronikctl kept restore %s --as NAME",
                  id);
     }
-    if (result == LOG_CREATION_NAME_TAKEN && !u->to.displaces && u->may_displace) {
+    if (result == LOG_CREATION_NAME_TAKEN && u->deleted->fate == KEPT_RESTORED) {
+        ctl_note(ctl, "an earlier command has already restored this topic; its remaining logs may "
+                      "still hold records that the restored topic lacks");
+    } else if (result == LOG_CREATION_NAME_TAKEN && !u->to.displaces && u->may_displace) {
         ctl_note(
             ctl, "or give the present topic another name: %s",
             ctl_offer(ctl, "`chronikctl kept restore {value} --replace`", .value = text_of(id)));
