@@ -128,6 +128,10 @@ class Drill(Site):
             self.group = Group(self.cluster, "t", self.work / "delivered")
             self.callback(self.group.stop)
             self.group.start()
+            # A deletion during the first rebalance leaves the member an empty assignment. As in
+            # Kafka, a static member then gets the same assignment after its restart.
+            if draw.mistake == "deletion":
+                wait_until(self.group.delivered, 60, "the group has its partitions")
 
     def fill_disks(self):
         if self.draw.disk == "78 %":
