@@ -118,6 +118,9 @@ void log_restore_renew_holds(struct log_restore *restore);
 int16_t log_restore_compare(struct log_restore *restore, const struct stray_row *row);
 struct text log_restore_error_text(const struct stray_row *row, int16_t error);
 
+/* Reports the error of a step or of a comparison. */
+void log_restore_report(struct log_restore *r, const struct stray_row *row, int16_t error);
+
 /* Adds a row of output for a log. `is_kept`: the topic lacks a part of that log. */
 void log_restore_put(const struct log_restore *restore, const struct stray_row *row, bool is_kept);
 

@@ -57,7 +57,4 @@ int16_t log_restore_walk(struct log_restore *r, struct log_source *source,
 /* Returns true for the errors of a step that does not know the outcome of a transaction. */
 bool log_restore_lacks_outcome(int16_t error);
 
-/* Reports the error of a step. */
-void log_restore_report(struct log_restore *r, const struct stray_row *row, int16_t error);
-
 #endif

@@ -204,8 +204,7 @@ static bool restoration_compare(struct log_restore *restore)
         }
         bool has_stalled = row == source && r->comparisons[i] == KAFKA_REQUEST_TIMED_OUT;
         if (has_stalled) {
-            ctl_refused(r->ctl, "stray log", row->log.path, KAFKA_REQUEST_TIMED_OUT,
-                        log_restore_error_text(row, KAFKA_REQUEST_TIMED_OUT));
+            log_restore_report(&r->to, row, r->comparisons[i]);
         }
         if (has_stalled || r->comparisons[i] == KAFKA_NETWORK_EXCEPTION) { /* reported */
             ctl_note(r->ctl, "%.*s takes no writes yet: repeat the command", TEXT_ARG(r->to.name));
@@ -272,10 +271,10 @@ static enum restoration_fate restoration_retire(struct restoration *r, const str
     if (differs && r->takes_all && row->log.left_ms == STRAY_LEFT_PERMANENT) {
         return RESTORE_POSTPONED;
     }
-    struct text why = log_restore_error_text(row, error);
     if (row == source) {
-        ctl_refused(r->ctl, "stray log", row->log.path, error, why);
+        log_restore_report(&r->to, row, error);
     } else {
+        struct text why = log_restore_error_text(row, error);
         ctl_note(r->ctl, "%.*s stays on node %d: %.*s%s", TEXT_ARG(row->log.path), row->node,
                  TEXT_ARG(why),
                  differs ? "; repeat the command to restore it as another topic" : "");
