@@ -147,7 +147,7 @@ target_link_libraries(work PRIVATE sim_world)
 # fixed set must hold; sanitizers make them ten times slower. More: tests/sim/run --minutes M. Some
 # of the planted bugs (docs/develop/simulator.md) need more than 800 lives to be noticed.
 set(outside "uv_|io_uring|fsync|fdatasync|syncfs|recv|sendmsg|epoll|getrandom|SSL_|RAND_")
-chronik_run(sim/linked sh -c "symbols=$(nm -D $<TARGET_FILE:sim>) && \
+chronik_run(sim/linked sh -c "symbols=$(nm -D '$<TARGET_FILE:sim>') && \
 echo \"$symbols\" | grep -q ' U ' && ! echo \"$symbols\" | grep -E ' U (${outside})'")
 chronik_run(sim/exemptions ${CMAKE_CURRENT_SOURCE_DIR}/exemptions_test)
 set(replayed 20)

@@ -117,8 +117,11 @@ static void attempt(struct stream *stream)
     const struct addrinfo *to;
     timer_cancel(&dial->timeout);
     while ((to = next_address(dial)) != NULL) {
-        dial->error = connect_to(stream, to);
-        if (dial->error == 0) {
+        int error = connect_to(stream, to);
+        /* The failure of another address says more than the lack of IPv6 on this machine. */
+        bool lacks_family = error == -EAFNOSUPPORT || error == -EADDRNOTAVAIL;
+        dial->error = lacks_family && dial->error != 0 ? dial->error : error;
+        if (error == 0) {
             if (dial->list->ai_next != NULL) {
                 timer_set_in(&dial->timeout,
                              backoff_delay(ATTEMPT_MS * NS_PER_MS, dial->round, UINT64_MAX));

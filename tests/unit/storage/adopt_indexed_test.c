@@ -15,8 +15,9 @@ int64_t __wrap_file_read_at(struct file *file, void *to, size_t len, uint64_t at
 
 int64_t __wrap_file_read_at(struct file *file, void *to, size_t len, uint64_t at)
 {
-    __atomic_fetch_add(&bytes_read, len, __ATOMIC_RELAXED);
-    return __real_file_read_at(file, to, len, at);
+    int64_t n = __real_file_read_at(file, to, len, at);
+    __atomic_fetch_add(&bytes_read, (uint64_t)max_i64(n, 0), __ATOMIC_RELAXED);
+    return n;
 }
 
 static const struct log_config CONFIG = {
