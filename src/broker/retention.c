@@ -134,8 +134,9 @@ void broker_retention_deleted(void *arg, const struct log *log, const struct log
     if (broker->retention.lines++ < LINES_PER_PASS ||
         diag_allow(&broker->retention.line_limit, loop_now_ns(broker->loop), NS_PER_S, &left_out)) {
         diag_info(broker->diag, DIAG_STORE,
-                  "segment deleted: %s topic=%.*s partition=%" PRId32 " from=%" PRId64
-                  " to=%" PRId64 " bytes=%" PRIu64 " age_s=%" PRId64 " not_shown=%" PRIu32,
+                  "segment %s: %s topic=%.*s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64
+                  " bytes=%" PRIu64 " age_s=%" PRId64 " not_shown=%" PRIu32,
+                  hidden_describe_expiry(replicas_partition_of(&broker->replicas, log)),
                   segment->too_old ? "older than retention.ms"
                                    : "the partition was larger than retention.bytes",
                   TEXT_ARG(topic), log_partition(log), segment->base, segment->end - 1,

@@ -207,7 +207,7 @@ static void vitals_report_space(struct broker *broker, uint64_t now)
     }
     struct store_space space = stores_space(&broker->stores);
     const struct disk_space disk = { .total = space.total, .available = space.available };
-    meta_note_disk(broker->meta, &disk, stores_log_bytes(&broker->stores));
+    meta_note_disk(broker->meta, &disk, stores_visible_bytes(&broker->stores));
     broker->vitals.space_reported_ns = now;
 }
 

@@ -30,20 +30,37 @@ bool hidden_equal(const struct image_hidden *a, const struct image_hidden *b)
            memcmp(a->since_ms, b->since_ms, len) == 0;
 }
 
-void hidden_raise(struct image_hidden *hidden, int64_t end, int64_t now_ms, int64_t span_ms)
+/* Merges each step from before `before_ms` into its predecessor in the same span. */
+static void hidden_merge(struct image_hidden *hidden, int64_t before_ms, int64_t span_ms)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < hidden->n_steps; i++) {
+        int64_t ms = hidden->since_ms[i];
+        if (n == 0 || ms >= before_ms || ms / span_ms != hidden->since_ms[n - 1] / span_ms) {
+            hidden->since_ms[n++] = ms;
+        }
+        hidden->ends[n - 1] = hidden->ends[i];
+    }
+    hidden->n_steps = n;
+}
+
+void hidden_raise(struct image_hidden *hidden, int64_t end, int64_t now_ms, int64_t span_ms,
+                  int64_t fresh_ms)
 {
     check(now_ms > 0 && span_ms > 0);
     if (end <= hidden_end(hidden)) {
         return;
     }
-    int32_t n = hidden->n_steps;
-    int64_t last_ms = n > 0 ? hidden->since_ms[n - 1] : 0;
+    int64_t last_ms = hidden->n_steps > 0 ? hidden->since_ms[hidden->n_steps - 1] : 0;
     now_ms = max_i64(now_ms, last_ms); /* the clock may have gone back */
-    if (n == 0 || (n < HIDDEN_STEPS_MAX && last_ms / span_ms != now_ms / span_ms)) {
-        n = ++hidden->n_steps;
+    bool joins = hidden->n_steps > 0 && last_ms / span_ms == now_ms / span_ms &&
+                 (fresh_ms < 0 || now_ms - last_ms <= fresh_ms / 2);
+    if (!joins && fresh_ms >= 0) {
+        hidden_merge(hidden, now_ms - hidden_fresh_age_ms(fresh_ms), span_ms);
     }
-    hidden->ends[n - 1] = end;
-    hidden->since_ms[n - 1] = now_ms;
+    hidden->n_steps += !joins && hidden->n_steps < HIDDEN_STEPS_MAX;
+    hidden->ends[hidden->n_steps - 1] = end;
+    hidden->since_ms[hidden->n_steps - 1] = joins && fresh_ms >= 0 ? last_ms : now_ms;
 }
 
 /* Keeps `n` steps from the step `first` on. A hold ends with the last step. */

@@ -38,6 +38,7 @@ static void status_add_running(struct mirror_status *s, bool is_copying, bool ha
     s->n_in[MIRROR_IS_COPYING] += is_copying;
     s->n_in[MIRROR_IS_SILENT] += is_copying && !is_known;
     s->is_blocked |= p->is_blocked;
+    s->is_partial |= p->is_partial;
     s->is_refilling |= p->is_refilling;
     s->is_waiting |= p->stage == MIRROR_STAGE_WAITING && p->fork < 0;
     s->n_in[MIRROR_IS_STALE] += p->is_stale;

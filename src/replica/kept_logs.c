@@ -21,6 +21,22 @@ int64_t kept_now_ms(const struct replicas *r)
                    1);
 }
 
+int64_t kept_fresh_ms(const struct replicas *r)
+{
+    const struct config_layers layers = config_layers_of(meta_image(r->meta), r->node_id, r->file);
+    return image_level(meta_image(r->meta)) >= LEVEL_OF_KEPT_LIMIT
+               ? config_number(&layers, SETTING_CHRONIK_REMOTE_UNDELETE_MS) / 100
+               : -1;
+}
+
+int64_t kept_lasts_ms(const struct replicas *r, const struct store *store, uint64_t added_bytes)
+{
+    if (store_is_short_of_space(store)) {
+        return 0;
+    }
+    return store_grace_is_at_limit(store, added_bytes) ? kept_fresh_ms(r) : -1;
+}
+
 static int64_t kept_default_ms(struct replicas *r)
 {
     struct kept_logs *kept = &r->kept_logs;
@@ -126,17 +142,16 @@ static int64_t kept_dir_ends_ms(struct replicas *r, const struct stray_dir *dir)
 
 /* ---- holds --------------------------------------------------------------------------------------
  *
- * Each sign of life of a restore begins the grace period of its sources anew. Until that period
- * ends, and for at least STRAY_HOLD_MIN_MS, an unfinished restore also keeps them from giving up
- * their space. The first hold of a directory has no target, and lasts only for that minimum. It
- * serves a restore that has no topic yet, or that finds all other holds in use. */
+ * A source has one lease, which names the restore that has renewed it last. Each renewal begins the
+ * grace period anew. A lease without a target serves a restore that has no topic yet. */
 
-static bool kept_hold_is_active(struct replicas *r, int64_t delay_ms, const struct stray_hold *hold)
+bool kept_hold_is_active(struct replicas *r, const struct stray_hold *hold, int64_t period_ms)
 {
     const struct image *image = meta_image(r->meta);
     bool has_target = !uuid_is_zero(&hold->target);
-    int64_t ends_ms = max_i64(kept_period_ends_ms(r, hold->renewed_ms, STRAY_HOLD_MIN_MS),
-                              has_target ? kept_period_ends_ms(r, hold->renewed_ms, delay_ms) : 0);
+    bool is_long = has_target && image_level(image) < LEVEL_OF_KEPT_LIMIT;
+    int64_t length_ms = max_i64(STRAY_HOLD_MS, is_long ? period_ms : 0);
+    int64_t ends_ms = kept_period_ends_ms(r, hold->renewed_ms, length_ms);
     if (hold->renewed_ms <= 0 ||
         (r->trusted_clock != NULL && trusted_clock_ms(r->trusted_clock) >= ends_ms)) {
         return false;
@@ -149,70 +164,35 @@ static bool kept_hold_is_active(struct replicas *r, int64_t delay_ms, const stru
     return !has_target || (!image_has_deleted(image, &hold->target) && !replicas_hold_lease(r));
 }
 
-void kept_renew_hold(struct replicas *r, const struct stray_dir *dir, const struct uuid *target,
-                     struct stray_hold ret_holds[STRAY_HOLDS])
+/* The deletion of an unfinished target counts as a renewal. */
+int64_t kept_hold_since_ms(const struct replicas *r, const struct stray_hold *hold)
 {
-    size_t own = 0, unused = 0;
-    for (size_t i = 0; i < STRAY_HOLDS; i++) {
-        ret_holds[i] = dir->holds != NULL ? dir->holds[i] : (struct stray_hold){ 0 };
-        if (i > 0 && !uuid_is_zero(target)) {
-            own = uuid_equal(&ret_holds[i].target, target) ? i : own;
-            unused = kept_hold_is_active(r, dir->terms.delay_ms, &ret_holds[i]) ? unused : i;
-        }
-    }
-    size_t at = own > 0 ? own : unused;
-    ret_holds[0] = (struct stray_hold){ 0 }; /* a hold with a target takes its place */
-    ret_holds[at] = (struct stray_hold){ at > 0 ? *target : UUID_ZERO, kept_now_ms(r) };
-}
-
-const struct image_topic *kept_dir_holder(struct replicas *r, const struct stray_dir *dir)
-{
-    const struct image_topic *holder = NULL;
-    for (size_t i = 0; dir->holds != NULL && i < STRAY_HOLDS && holder == NULL; i++) {
-        if (kept_hold_is_active(r, dir->terms.delay_ms, &dir->holds[i])) {
-            holder = image_topic_by_id(meta_image(r->meta), &dir->holds[i].target);
-        }
-    }
-    return holder;
-}
-
-/* Returns the end of the grace period that the hold has begun, 0 without a hold, or GRACE_HELD.
- * Deleting an unfinished target also begins the grace period anew. */
-static int64_t kept_hold_ends_ms(struct replicas *r, int64_t delay_ms,
-                                 const struct stray_hold *hold)
-{
-    if (kept_hold_is_active(r, delay_ms, hold)) {
-        return GRACE_HELD;
-    }
-    const struct image_topic *target = image_kept_topic(meta_image(r->meta), &hold->target);
+    const struct image_topic *target =
+        hold->renewed_ms > 0 ? image_kept_topic(meta_image(r->meta), &hold->target) : NULL;
     bool is_abandoned = target != NULL && image_topic_is_being_restored(target);
-    int64_t since_ms = max_i64(hold->renewed_ms, is_abandoned ? target->deleted_ms : 0);
-    return since_ms > 0 ? kept_period_ends_ms(r, since_ms, delay_ms) : 0;
-}
-
-/* An order to drop the source overrides the holds. */
-static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct stray_dir *dir)
-{
-    struct replicas *r = container_of(policy, struct replicas, kept_logs.policy);
-    int64_t ends_ms = kept_dir_ends_ms(r, dir);
-    if (dir->holds == NULL || ends_ms == 0 || ends_ms >= GRACE_HELD) {
-        return ends_ms;
-    }
-    for (const struct stray_hold *hold = dir->holds; hold < dir->holds + STRAY_HOLDS; hold++) {
-        ends_ms = max_i64(ends_ms, kept_hold_ends_ms(r, dir->terms.delay_ms, hold));
-    }
-    return ends_ms;
+    return max_i64(hold->renewed_ms, is_abandoned ? target->deleted_ms : 0);
 }
 
 static bool kept_policy_is_held(struct grace_policy *policy, const struct stray_dir *dir)
 {
     struct replicas *r = container_of(policy, struct replicas, kept_logs.policy);
-    for (size_t i = 0; dir->holds != NULL && i < STRAY_HOLDS; i++) {
-        if (kept_hold_is_active(r, dir->terms.delay_ms, &dir->holds[i])) {
-            return true;
-        }
-    }
-    return false;
+    return kept_hold_is_active(r, &dir->hold, kept_period_ends_ms(r, 0, dir->terms.delay_ms));
+}
+
+const struct image_topic *kept_dir_holder(struct replicas *r, const struct stray_dir *dir)
+{
+    return kept_policy_is_held(&r->kept_logs.policy, dir)
+               ? image_topic_by_id(meta_image(r->meta), &dir->hold.target)
+               : NULL;
+}
+
+static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct stray_dir *dir)
+{
+    struct replicas *r = container_of(policy, struct replicas, kept_logs.policy);
+    int64_t ends_ms = kept_dir_ends_ms(r, dir), since_ms = kept_hold_since_ms(r, &dir->hold);
+    return since_ms > 0 && ends_ms > 0
+               ? max_i64(ends_ms, kept_period_ends_ms(r, since_ms, dir->terms.delay_ms))
+               : ends_ms;
 }
 
 /* ---- deleting records -------------------------------------------------------------------------*/
@@ -259,15 +239,14 @@ static int kept_delete_records(struct partition *p, int64_t offset, const char *
     return kept_move_start(p, offset);
 }
 
-int64_t kept_records_ends_ms(struct partition *p, int64_t since_ms, const struct stray_hold *hold)
+int64_t kept_records_ends_ms(struct partition *p, int64_t since_ms)
 {
     struct replicas *r = p->replicas;
     int64_t delay_ms = kept_own_delay_ms(image_topic_by_id(meta_image(r->meta), &p->topic->id));
     if (partition_needs_bucket(p)) {
         delay_ms = max_i64(kept_period_ends_ms(r, 0, delay_ms), kept_range_ends_ms(r, 0));
     }
-    return max_i64(kept_period_ends_ms(r, since_ms, delay_ms),
-                   hold != NULL ? kept_hold_ends_ms(r, delay_ms, hold) : 0);
+    return kept_period_ends_ms(r, since_ms, delay_ms);
 }
 
 int kept_trim_records(struct partition *p, int64_t offset)
@@ -287,7 +266,7 @@ int64_t kept_lowering_ends_ms(struct partition *p)
     int64_t since_ms =
         topic != NULL ? kept_lowered_ms(image, topic, config_layers_of(image, r->node_id, r->file))
                       : 0;
-    return since_ms > 0 ? kept_records_ends_ms(p, since_ms, NULL) : 0;
+    return since_ms > 0 ? kept_records_ends_ms(p, since_ms) : 0;
 }
 
 /* Rule H5. The records that were hidden late in the period after a lowering still have their own
@@ -307,7 +286,7 @@ bool kept_expire_records(struct partition *p, int64_t offset, bool spares_hidden
     if (now_ms < ends_ms || spares_hidden || hidden_is_held(p)) {
         return hidden_hide(p, offset, now_ms);
     }
-    return ends_ms > 0 && now_ms < kept_records_ends_ms(p, ends_ms, NULL) &&
+    return ends_ms > 0 && now_ms < kept_records_ends_ms(p, ends_ms) &&
            log_visible_start(p->log) > log_start_offset(p->log) && hidden_hide(p, offset, ends_ms);
 }
 
@@ -319,13 +298,6 @@ static bool kept_policy_expires(struct grace_policy *policy, const struct log *l
     return p != NULL && kept_expire_records(p, offset, spares_hidden);
 }
 
-static bool kept_policy_makes_room(struct grace_policy *policy, const struct store *store,
-                                   const struct shortage *shortage)
-{
-    return hidden_make_room(container_of(policy, struct replicas, kept_logs.policy), store,
-                            shortage);
-}
-
 /* ---- the timer --------------------------------------------------------------------------------*/
 
 static void kept_logs_expire(struct timer *timer)
@@ -333,16 +305,20 @@ static void kept_logs_expire(struct timer *timer)
     struct replicas *r = container_of(timer, struct replicas, kept_logs.timer);
     const struct config_layers layers = config_layers_of(meta_image(r->meta), r->node_id, r->file);
     uint64_t journal_ns = ms_to_ns(config_number(&layers, SETTING_CHRONIK_JOURNAL_MAX_AGE_MS));
+    struct grace_policy *policy = &r->kept_logs.policy;
+    bool may_delete = r->trusted_clock != NULL && replicas_may_delete(r);
+    policy->has_limit = may_delete && kept_fresh_ms(r) >= 0;
+    policy->limit_percent = (unsigned)config_number(&layers, SETTING_CHRONIK_KEPT_DISK_LIMIT);
+    policy->fresh_from_ms = may_delete ? trusted_clock_ms(r->trusted_clock) - kept_fresh_ms(r) : 0;
     for (size_t i = 0; i < r->stores->n; i++) {
         struct store *store = r->stores->items[i];
         uint64_t n_evicted = store_take_evictions(store);
         if (n_evicted > 0) {
             diag_warn(r->diag, DIAG_STORE,
-                      "the disk is short of space or inodes, so the oldest kept logs were removed "
-                      "early: see chronikctl kept list logs=%" PRIu64 " directory=%s",
-                      n_evicted, store_path(store));
+                      KEPT_GIVES_WAY("kept logs were removed") " logs=%" PRIu64 " directory=%s",
+                      grace_bytes(store), n_evicted, store_path(store));
         }
-        if (r->trusted_clock != NULL && replicas_may_delete(r)) {
+        if (may_delete) {
             store_expire_grace(store, trusted_clock_ms(r->trusted_clock));
         }
         store_erase_journal(store, journal_ns);
@@ -353,11 +329,12 @@ static void kept_logs_expire(struct timer *timer)
 
 void kept_logs_init(struct replicas *r)
 {
-    r->kept_logs.policy = (struct grace_policy){ .applies = kept_policy_applies,
+    r->kept_logs.policy = (struct grace_policy){ .limit_percent = 100,
+                                                 .applies = kept_policy_applies,
                                                  .ends_ms = kept_policy_ends_ms,
                                                  .is_held = kept_policy_is_held,
                                                  .expires = kept_policy_expires,
-                                                 .makes_room = kept_policy_makes_room,
+                                                 .makes_room = hidden_make_room,
                                                  .prefix_kept = kept_policy_prefix_kept };
     r->kept_logs.default_index = UINT64_MAX;
     timer_init(&r->kept_logs.timer, r->loop, kept_logs_expire);

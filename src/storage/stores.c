@@ -142,6 +142,15 @@ uint64_t stores_log_bytes(const struct stores *stores)
     return bytes;
 }
 
+uint64_t stores_visible_bytes(const struct stores *stores)
+{
+    uint64_t bytes = stores_log_bytes(stores);
+    for (size_t i = 0; i < stores->n; i++) {
+        bytes -= min_u64(bytes, stores->items[i]->strays.grace.hidden.all);
+    }
+    return bytes;
+}
+
 struct store_space stores_space(const struct stores *stores)
 {
     struct store_space sum = { 0 }, one;

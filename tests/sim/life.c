@@ -535,6 +535,9 @@ static void judge(struct life *life)
     }
     history_finish(&life->history);
     watch_finish(life->watch);
+    if (life->plan.old_level >= LEVEL_OF_RECOVERY) { /* lower levels do not record elections */
+        watch_strays(life->watch);
+    }
 }
 
 static void live(struct life *life)

@@ -9,7 +9,7 @@
  * written in the newest version up to the level that brought something (wire_version_at). Level 0
  * is all that the first release knew. */
 #define LEVEL_FEATURE "chronik.version"
-enum { LEVEL_MAX = 16 }; /* of this release */
+enum { LEVEL_MAX = 17 }; /* of this release */
 
 /* From this level on voters grant leases, and the metadata has one min.insync.replicas for all
  * nodes. */
@@ -149,6 +149,13 @@ enum { LEVEL_OF_CHECKED_RESTORES = 16 };
 
 /* From this level on, a node without the keys for OAuth tokens is set aside. */
 enum { LEVEL_OF_MISSING_KEYS = 16 };
+
+/* From this level on, kept data gives way above chronik.kept.disk.limit, a step of hidden records
+ * keeps its first time, and a hold lasts for an hour. */
+enum { LEVEL_OF_KEPT_LIMIT = 17 };
+
+/* From this level on, the metadata has the highest log start offset of a mirror's source. */
+enum { LEVEL_OF_SOURCE_STARTS = 17 };
 
 /* Kafka's feature for eligible leader replicas (KIP-966). Elections use the ELR at either level;
  * level 0 only changes the ISR that clients see of a partition without a leader. */

@@ -17,7 +17,7 @@ struct image_hidden {
     struct uuid holder; /* the topic into which a restore copies the records; zero: none is known */
     int64_t held_ms;    /* wall clock time of that restore's last sign of life; 0: no hold */
     /* Step i has the records from the end of the previous step, or from `released`, to ends[i].
-     * Their grace period began at the wall clock time since_ms[i]; 0: the next leader begins it. */
+     * They were hidden at the wall clock time since_ms[i]; 0: the next leader sets the time. */
     int32_t n_steps;
     int64_t ends[HIDDEN_STEPS_MAX], since_ms[HIDDEN_STEPS_MAX];
 };
@@ -37,9 +37,18 @@ bool hidden_is_valid(const struct image_hidden *hidden);
 /* Compares the members, and ignores the steps that are not in use. */
 bool hidden_equal(const struct image_hidden *a, const struct image_hidden *b);
 
-/* Hides the records below `end`, if that offset is higher. They join the last step if both times
- * lie in the same multiple of `span_ms`, or if no step is free. */
-void hidden_raise(struct image_hidden *hidden, int64_t end, int64_t now_ms, int64_t span_ms);
+/* Hides the records below `end`, if that offset is higher. A step has only records from one
+ * multiple of `span_ms`, and the time of the first of them. Records join a step for half of
+ * `fresh_ms`, and the steps of a span merge when they are no longer fresh. With a negative
+ * `fresh_ms`, or if no step is free, the records join the last step, which takes their time. */
+void hidden_raise(struct image_hidden *hidden, int64_t end, int64_t now_ms, int64_t span_ms,
+                  int64_t fresh_ms);
+
+/* Returns the age up to which a step may have records that are younger than `fresh_ms`. */
+static inline int64_t hidden_fresh_age_ms(int64_t fresh_ms)
+{
+    return fresh_ms + fresh_ms / 2;
+}
 
 /* Lowers all offsets to at most `end`. */
 void hidden_lower(struct image_hidden *hidden, int64_t end);

@@ -101,9 +101,11 @@ enum mirror_event {
     MIRROR_EVENT_STALE,     /* none */
     MIRROR_EVENT_SKIPPED,   /* the count of all offsets skipped so far */
     MIRROR_EVENT_REFILLED,  /* none: the leader has caught up */
+    MIRROR_EVENT_STARTS,    /* the source's log start offset */
 };
 
 #define MIRROR_STALE_TEXT     "may have keys that the source has deleted"
+#define MIRROR_PARTIAL_TEXT   "lacks old records that have returned at the source"
 #define MIRROR_WAITING_TEXT   "is read-only until the source takes it over"
 #define MIRROR_REFILLING_TEXT "has not caught up since its records were set aside"
 #define MIRROR_BLOCKED_TEXT                                                                        \
@@ -145,6 +147,7 @@ struct image_mirrored {
     int32_t sealed_epoch; /* the leader epoch of the seal */
     int64_t caught_up_ms; /* of a compacted topic; 0: never. With `own_epoch`: the stop's time */
     int64_t skipped;      /* offsets that the source deleted before they were copied */
+    int64_t source_start; /* the highest log start offset that the source has had (R12) */
     /* No log has copies from `own_epoch` on, or from `first_end` on in the epoch before. Both come
      * from the first report of the mirrored end. With `own_epoch` 0 the seal has a reset record. */
     int32_t own_epoch;

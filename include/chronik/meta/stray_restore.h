@@ -22,8 +22,9 @@ enum stray_action {
     STRAY_SHOW = 16,  /* lowers the visible start of the `spans` of the topic `topic_id` */
 };
 
-/* A hold lasts at least this long after it was last requested, unless its restore ends. */
-enum { STRAY_HOLD_MIN_MS = 3600 * 1000 };
+/* A hold lasts this long after its last renewal, unless its restore ends. Below
+ * LEVEL_OF_KEPT_LIMIT, the hold of an existing topic lasts for a grace period if that is longer. */
+enum { STRAY_HOLD_MS = 3600 * 1000 };
 
 /* What a DescribeStrays request lists instead of logs or deleted topics. */
 enum stray_listing {

@@ -21,6 +21,7 @@ struct mirror_status {
     int64_t n_in[MIRROR_CONDITIONS];
     int64_t lag, behind_ms, silent_ms, bytes, skipped, late;
     bool is_blocked;     /* a transaction that the source has ended is still open here */
+    bool is_partial;     /* records that were deleted here have returned at the source */
     bool is_waiting;     /* for the source to stop mirroring the topic */
     bool is_refilling;   /* after a cut or a recopy */
     int8_t fault;        /* of a failed partition */

@@ -22,7 +22,7 @@ struct replicas;
 struct hidden_records {
     int64_t start, end; /* the restorable start, and the visible start */
     uint64_t bytes;     /* of one replica, or in the bucket; an estimate, and at least 1 */
-    int64_t since_ms;   /* wall clock time at which the last of them were hidden */
+    int64_t since_ms;   /* wall clock time of their last step */
     int64_t ends_ms;    /* at which the grace period of the first of them ends; or GRACE_HELD */
     const struct image_topic *holder; /* the target of a restore that holds them, or NULL */
 };
@@ -49,9 +49,8 @@ int hidden_show(struct partition *p, int64_t start, int64_t end);
  * true once the metadata has released them. */
 bool hidden_drop(struct partition *p, int64_t end);
 
-/* Holds the hidden records for the restore into `target`, like kept_renew_hold(), and begins their
- * grace period anew. Works on any replica. Returns true once the metadata has a hold that is less
- * than a minute old. */
+/* Holds the hidden records for the restore into `target`, and begins their grace period anew. Works
+ * on any replica. Returns true once the metadata has a hold that is less than a minute old. */
 bool hidden_hold(struct partition *p, const struct uuid *target);
 
 /* Like stray_dir_read(), for the batches that have restorable records. Works on any replica whose
@@ -81,9 +80,13 @@ void hidden_logs_release(struct replicas *r);
 /* Looks for grace periods that have ended, and repeats proposals. Call once a second. */
 void hidden_logs_tick(struct replicas *r);
 
+/* Visits the replicas that have hidden records. */
+void hidden_logs_each(const struct replicas *r, void (*visit)(void *arg, const struct partition *p),
+                      void *arg);
+
 /* The policy's `makes_room` (chronik/storage/grace.h). */
-bool hidden_make_room(struct replicas *r, const struct store *store,
-                      const struct shortage *shortage);
+uint64_t hidden_make_room(struct grace_policy *policy, const struct store *store,
+                          struct shortage *shortage);
 
 /* Hides the committed records below `offset` on a leader, with a grace period that begins at
  * `since_ms`. Returns false and does nothing if the records get no grace period, so that the caller
@@ -95,6 +98,14 @@ bool hidden_trim(struct partition *p, int64_t offset);
 
 /* Returns true while the leader waits for the metadata to change the visible start. */
 bool hidden_is_moving(const struct partition *p);
+
+/* Returns the log's words for the records that have just expired. Accepts NULL. */
+static inline const char *hidden_describe_expiry(const struct partition *p)
+{
+    return p != NULL && hidden_is_moving(p)
+               ? "hidden (chronikctl kept drop frees the space before the grace period ends)"
+               : "deleted";
+}
 
 /* Returns true if a restore holds the partition's hidden records. */
 bool hidden_is_held(struct partition *p);

@@ -25,7 +25,7 @@ int64_t kept_range_ends_ms(const struct replicas *r, int64_t since_ms);
 void kept_range_extend(struct partition *p, int64_t offset);
 
 /* Begins the grace period of the kept records anew for a restore, and lets it last for at least
- * STRAY_HOLD_MIN_MS. The metadata gets the new time shortly. Returns false if the replica does not
+ * STRAY_HOLD_MS. The metadata gets the new time shortly. Returns false if the replica does not
  * lead. */
 bool kept_range_hold(struct partition *p);
 

@@ -60,8 +60,9 @@ struct store *stores_find_full(const struct stores *stores);
 /* Returns the sum of store_held(). */
 uint64_t stores_held(const struct stores *stores);
 
-/* Returns the sum of store_log_bytes(). */
+/* Returns the sum of store_log_bytes(), with and without the hidden segments. */
 uint64_t stores_log_bytes(const struct stores *stores);
+uint64_t stores_visible_bytes(const struct stores *stores);
 
 /* Returns the sums of store_space() over the online stores; a file system counts once. */
 struct store_space stores_space(const struct stores *stores);

@@ -25,21 +25,19 @@ struct stray_terms {
     bool counts_files; /* a new note of STRAY_KIND_DELETED gets the number of segment files */
 };
 
-/* A restore's claim on a directory. The policy (grace.h) decides how long the claim lasts. */
+/* The lease of the latest restore on a source. The policy (grace.h) decides how long it lasts. */
 struct stray_hold {
     struct uuid target; /* the topic that gets the copy; zero: no topic is recorded */
     int64_t renewed_ms; /* wall clock time of the restore's last sign of life; 0: no hold */
 };
 
-enum { STRAY_HOLDS = 4 };
-
 struct stray_dir {
     struct stray_terms terms;
     char *path;
     char *topic;
-    char *why;                /* it was kept */
-    struct uuid topic_id;     /* zero: unknown */
-    struct stray_hold *holds; /* STRAY_HOLDS items; NULL: no restore has held the directory */
+    char *why;            /* it was kept */
+    struct uuid topic_id; /* zero: unknown */
+    struct stray_hold hold;
     int32_t partition;
     int32_t last_epoch;  /* -1: unknown */
     int64_t start, end;  /* offsets [start, end) */
@@ -96,9 +94,9 @@ int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stra
 int stray_dir_drop(struct store *store, const struct stray_dir *dir,
                    void (*done)(void *arg, int error), void *arg);
 
-/* Replaces the directory's STRAY_HOLDS holds durably. Returns like stray_dir_drop(), or -EAGAIN
- * while the store scans, trims or removes directories. */
-int stray_dir_hold(struct store *store, const struct stray_dir *dir, const struct stray_hold *holds,
+/* Replaces the directory's hold durably. Returns like stray_dir_drop(), or -EAGAIN while the store
+ * scans, trims or removes directories. */
+int stray_dir_hold(struct store *store, const struct stray_dir *dir, struct stray_hold hold,
                    void (*done)(void *arg, int error), void *arg);
 
 #endif

@@ -5,7 +5,10 @@
 #include "handlers.h"
 
 #include <chronik/coord/share_fetch.h>
+#include <chronik/replica/hidden.h>
 #include <chronik/wire/api.h>
+
+enum { USAGE_HIDDEN_MAX = 10000 };
 
 static enum kafka_error usage_describe(struct request *request,
                                        const struct describe_usage_request_partition *asked,
@@ -41,6 +44,37 @@ static enum kafka_error usage_describe(struct request *request,
     return KAFKA_NONE;
 }
 
+static void usage_add_hidden(void *arg, const struct partition *p)
+{
+    struct request *request = arg;
+    struct describe_usage_response *out = request->reply;
+    if (out->n_hidden < USAGE_HIDDEN_MAX && p->role == PARTITION_LEADER &&
+        permits(request, ACL_TOPIC, text_of(p->topic->name), ACL_DESCRIBE)) {
+        out->hidden[out->n_hidden++] =
+            (struct describe_usage_response_hidden){ request_text(request, p->topic->name),
+                                                     p->index, (int64_t)log_hidden_size(p->log),
+                                                     log_visible_start(p->log) };
+    }
+}
+
+static void usage_describe_kept(struct request *request, uint64_t added_bytes)
+{
+    struct describe_usage_response *out = request->reply;
+    const struct replicas *r = request->api->replicas;
+    out->hidden = request_items(request, min_u64(r->hidden_logs.n, USAGE_HIDDEN_MAX),
+                                describe_usage_response_hidden);
+    hidden_logs_each(r, usage_add_hidden, request);
+    for (size_t i = 0; i < r->stores->n; i++) {
+        const struct store *store = r->stores->items[i];
+        int64_t ms = kept_lasts_ms(r, store, added_bytes);
+        out->lasts_ms = (int64_t)min_u64((uint64_t)out->lasts_ms, (uint64_t)ms);
+        if (permits_cluster(request, ACL_DESCRIBE)) {
+            out->kept_size += (int64_t)grace_bytes(store);
+            out->excess_size += (int64_t)store_grace_excess(store);
+        }
+    }
+}
+
 void handle_describe_usage(struct request *request)
 {
     const struct describe_usage_request *in = request->body;
@@ -50,6 +84,9 @@ void handle_describe_usage(struct request *request)
     for (int32_t i = 0; i < in->n_partitions; i++) {
         out->usages[i].error =
             (int16_t)usage_describe(request, &in->partitions[i], &out->usages[i]);
+    }
+    if (in->lists_kept) {
+        usage_describe_kept(request, (uint64_t)max_i64(in->added_size, 0));
     }
     request_reply(request);
 }

@@ -400,10 +400,13 @@ void handle_describe_strays(struct request *request)
     }
     /* This node may not have seen the deletion yet. */
     out->is_settled = image_topic_by_id(meta_image(request->api->meta), &in->topic_id) == NULL;
+    if (in->listing == STRAY_LISTS_SPANS && in->directory >= 0) {
+        hidden_records_describe_plan(request);
+        return;
+    }
     if ((in->lists_topics || in->listing != 0) && in->directory >= 0) {
         (in->listing == STRAY_LISTS_RANGES    ? describe_kept_ranges
          : in->listing == STRAY_LISTS_RESETS  ? describe_resets
-         : in->listing == STRAY_LISTS_SPANS   ? hidden_records_describe_plan
          : in->listing == STRAY_LISTS_READERS ? hidden_records_describe_readers
                                               : describe_deleted_topics)(request);
         request_reply(request);
@@ -419,6 +422,7 @@ void handle_describe_strays(struct request *request)
     }
     out->room = (int64_t)store_room_without_grace(stores->items[in->directory]);
     out->margin = (int64_t)store_grace_margin(stores->items[in->directory]);
+    out->lasts_ms = kept_lasts_ms(request->api->replicas, stores->items[in->directory], 0);
     out->has_offline = stores->n_missing > 0 || store_is_offline(stores->items[in->directory]);
     out->is_settled &= stray_dirs_are_settled(stores->items[in->directory]) &&
                        store_room_is_settled(stores->items[in->directory]);

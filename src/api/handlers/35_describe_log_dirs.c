@@ -12,6 +12,7 @@
 
 #include <chronik/io/file.h>
 #include <chronik/io/pool.h>
+#include <chronik/storage/grace.h>
 #include <chronik/wire/api.h>
 #include <errno.h>
 
@@ -122,7 +123,8 @@ static void log_dirs_answer(struct request *request)
         result->error = KAFKA_KAFKA_STORAGE_ERROR;
     } else {
         result->total_bytes = (int64_t)min_u64(state->space.total, INT64_MAX);
-        result->usable_bytes = (int64_t)min_u64(state->space.available, INT64_MAX);
+        result->usable_bytes = (int64_t)min_u64(state->space.available + grace_bytes(state->store),
+                                                (uint64_t)result->total_bytes);
     }
     log_dirs_next(request);
 }

@@ -15,6 +15,7 @@
 enum {
     HIDDEN_POLL_MS = 5,
     HIDDEN_DROP_TIMEOUT_MS = 20000,
+    HIDDEN_PLAN_TIMEOUT_MS = 1000,
     HIDDEN_SHOW_TIMEOUT_MS = 2000,
     HIDDEN_READERS_PAGE = 2000,
 };
@@ -42,47 +43,60 @@ struct partition *hidden_records_at(const struct request *request, struct text p
     return p != NULL && hidden_find(p, &records) ? p : NULL;
 }
 
-/* ---- dropping ---------------------------------------------------------------------------------*/
-
-struct hidden_dropping {
+/* A request that waits for the metadata. */
+struct hidden_wait {
     struct request *request;
     struct timer poll;
     uint64_t deadline_ns;
-    int64_t end;
+    bool (*is_done)(struct hidden_wait *wait); /* sets the response, also for a timeout */
+    int64_t end;     /* of a drop; for a plan, the index that the controller has committed */
+    int64_t *starts; /* what rule H7 allows of each span of an undo; -1: not known yet */
 };
 
-static void hidden_poll_drop(struct timer *timer)
+static void hidden_poll(struct timer *timer)
 {
-    struct hidden_dropping *state = container_of(timer, struct hidden_dropping, poll);
-    struct request *request = state->request;
+    struct hidden_wait *wait = container_of(timer, struct hidden_wait, poll);
+    if (wait->is_done(wait) || loop_now_ns(wait->request->api->loop) >= wait->deadline_ns) {
+        request_reply(wait->request);
+    } else {
+        timer_set_in(timer, HIDDEN_POLL_MS * NS_PER_MS);
+    }
+}
+
+static struct hidden_wait *hidden_wait_new(struct request *request, int32_t timeout_ms,
+                                           bool (*is_done)(struct hidden_wait *wait))
+{
+    struct hidden_wait *wait = request_alloc(request, 1, sizeof *wait);
+    *wait = (struct hidden_wait){ .request = request,
+                                  .deadline_ns = api_deadline(request->api, timeout_ms),
+                                  .is_done = is_done };
+    timer_init(&wait->poll, request->api->loop, hidden_poll);
+    return wait;
+}
+
+/* ---- dropping ---------------------------------------------------------------------------------*/
+
+static bool hidden_is_dropped(struct hidden_wait *wait)
+{
+    struct request *request = wait->request;
     const struct alter_stray_request *in = request->body;
     struct alter_stray_response *out = request->reply;
     struct partition *p = stray_path_partition(request, in->path, STRAY_HIDDEN_PREFIX);
-    if (p == NULL) {
-        out->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    } else if (hidden_drop(p, state->end)) {
+    out->error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_REQUEST_TIMED_OUT;
+    if (p != NULL && hidden_drop(p, wait->end)) {
+        out->error = KAFKA_NONE;
         diag_info(request->api->replicas->diag, DIAG_STORE,
                   "hidden records were dropped path=%.*s user=%.*s", TEXT_ARG(in->path),
                   TEXT_ARG(request->principal.name));
-    } else if (loop_now_ns(request->api->loop) >= state->deadline_ns) {
-        out->error = KAFKA_REQUEST_TIMED_OUT;
-    } else {
-        timer_set_in(timer, HIDDEN_POLL_MS * NS_PER_MS);
-        return;
     }
-    request_reply(request);
+    return out->error != KAFKA_REQUEST_TIMED_OUT;
 }
 
 void hidden_records_drop(struct request *request, struct partition *p)
 {
-    struct hidden_dropping *state = request_alloc(request, 1, sizeof *state);
-    struct hidden_records records;
-    check(hidden_find(p, &records));
-    state->request = request;
-    state->deadline_ns = api_deadline(request->api, HIDDEN_DROP_TIMEOUT_MS);
-    state->end = records.end;
-    timer_init(&state->poll, request->api->loop, hidden_poll_drop);
-    hidden_poll_drop(&state->poll);
+    struct hidden_wait *wait = hidden_wait_new(request, HIDDEN_DROP_TIMEOUT_MS, hidden_is_dropped);
+    wait->end = log_visible_start(p->log);
+    hidden_poll(&wait->poll);
 }
 
 /* ---- the plan of an undo ----------------------------------------------------------------------*/
@@ -114,13 +128,19 @@ static struct partition *hidden_leader(const struct request *request, const stru
 }
 
 /* A page begins at the partition `directory`. */
-void hidden_records_describe_plan(struct request *request)
+static bool hidden_is_planned(struct hidden_wait *wait)
 {
+    struct request *request = wait->request;
     const struct describe_strays_request *in = request->body;
     struct describe_strays_response *out = request->reply;
+    struct meta_quorum here;
+    meta_quorum(request->api->meta, &here);
+    if (here.applied < wait->end) {
+        return false;
+    }
     const struct image_topic *topic = hidden_described_topic(request);
     if (topic == NULL || in->directory >= topic->n_partitions) {
-        return;
+        return true;
     }
     int32_t end = (int32_t)min_i64((int64_t)in->directory + STRAY_SPANS_MAX, topic->n_partitions);
     out->directory = end < topic->n_partitions ? end : -1;
@@ -140,6 +160,25 @@ void hidden_records_describe_plan(struct request *request)
             };
         }
     }
+    return true;
+}
+
+static void hidden_plan_from(void *arg, enum kafka_error error, const void *response)
+{
+    struct hidden_wait *wait = arg;
+    const struct meta_describe_quorum_response *quorum = response;
+    wait->end = error == KAFKA_NONE ? quorum->committed : INT64_MAX;
+    hidden_poll(&wait->poll);
+}
+
+/* Rule H7. A leader that has yet to learn of the corrected retention may hide further records. */
+void hidden_records_describe_plan(struct request *request)
+{
+    struct describe_strays_response *out = request->reply;
+    struct hidden_wait *wait = hidden_wait_new(request, HIDDEN_PLAN_TIMEOUT_MS, hidden_is_planned);
+    out->directory = -1;
+    meta_describe_quorum(request->api->meta, &(struct meta_describe_quorum_request){ 0 },
+                         wait->deadline_ns, hidden_plan_from, wait);
 }
 
 struct reader_page {
@@ -204,15 +243,7 @@ void hidden_records_describe_readers(struct request *request)
 
 /* ---- the undo ---------------------------------------------------------------------------------*/
 
-/* A result has the error REQUEST_TIMED_OUT while its partition waits. */
-struct hidden_showing {
-    struct request *request;
-    struct timer poll;
-    uint64_t deadline_ns;
-    int64_t *starts; /* what rule H7 allows of each span; -1: not known yet */
-};
-
-static enum kafka_error hidden_show_span(struct hidden_showing *state, int32_t i)
+static enum kafka_error hidden_show_span(struct hidden_wait *state, int32_t i)
 {
     const struct alter_stray_request *in = state->request->body;
     struct alter_stray_response *out = state->request->reply;
@@ -231,23 +262,18 @@ static enum kafka_error hidden_show_span(struct hidden_showing *state, int32_t i
                               : KAFKA_REQUEST_TIMED_OUT;
 }
 
-static void hidden_poll_show(struct timer *timer)
+/* A result has the error REQUEST_TIMED_OUT while its partition waits. */
+static bool hidden_is_shown(struct hidden_wait *wait)
 {
-    struct hidden_showing *state = container_of(timer, struct hidden_showing, poll);
-    struct request *request = state->request;
-    struct alter_stray_response *out = request->reply;
+    struct alter_stray_response *out = wait->request->reply;
     bool waits = false;
     for (int32_t i = 0; i < out->n_results; i++) {
         if (out->results[i].error == KAFKA_REQUEST_TIMED_OUT) {
-            out->results[i].error = (int16_t)hidden_show_span(state, i);
+            out->results[i].error = (int16_t)hidden_show_span(wait, i);
             waits |= out->results[i].error == KAFKA_REQUEST_TIMED_OUT;
         }
     }
-    if (waits && loop_now_ns(request->api->loop) < state->deadline_ns) {
-        timer_set_in(timer, HIDDEN_POLL_MS * NS_PER_MS);
-    } else {
-        request_reply(request);
-    }
+    return !waits;
 }
 
 static enum kafka_error hidden_check_show(struct request *request)
@@ -286,9 +312,7 @@ void hidden_records_show(struct request *request)
         request_reply(request);
         return;
     }
-    struct hidden_showing *state = request_alloc(request, 1, sizeof *state);
-    state->request = request;
-    state->deadline_ns = api_deadline(request->api, HIDDEN_SHOW_TIMEOUT_MS);
+    struct hidden_wait *state = hidden_wait_new(request, HIDDEN_SHOW_TIMEOUT_MS, hidden_is_shown);
     state->starts = request_alloc(request, (size_t)in->n_spans, sizeof *state->starts);
     out->results = request_items(request, (size_t)in->n_spans, alter_stray_response_result);
     for (; out->n_results < in->n_spans; out->n_results++) {
@@ -296,6 +320,5 @@ void hidden_records_show(struct request *request)
         out->results[out->n_results].error = KAFKA_REQUEST_TIMED_OUT;
         out->results[out->n_results].start = in->spans[out->n_results].start;
     }
-    timer_init(&state->poll, request->api->loop, hidden_poll_show);
-    hidden_poll_show(&state->poll);
+    hidden_poll(&state->poll);
 }

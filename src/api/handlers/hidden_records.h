@@ -15,8 +15,10 @@ struct partition *hidden_records_at(const struct request *request, struct text p
 /* Releases the records that the replica hides now, and replies to the AlterStray request. */
 void hidden_records_drop(struct request *request, struct partition *p);
 
-/* Fill in the DescribeStrays response for STRAY_LISTS_SPANS and for STRAY_LISTS_READERS. */
+/* Replies to DescribeStrays with STRAY_LISTS_SPANS. */
 void hidden_records_describe_plan(struct request *request);
+
+/* Fills in the DescribeStrays response for STRAY_LISTS_READERS. */
 void hidden_records_describe_readers(struct request *request);
 
 /* Authorizes and handles STRAY_SHOW. */

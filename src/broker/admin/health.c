@@ -175,7 +175,7 @@ static void health_check_clock(struct health_report *report)
 
 static struct disk_sample health_disk_sample(const struct broker *broker)
 {
-    return (struct disk_sample){ loop_now_ns(broker->loop), stores_log_bytes(&broker->stores) };
+    return (struct disk_sample){ loop_now_ns(broker->loop), stores_visible_bytes(&broker->stores) };
 }
 
 static double health_disk_full_in_s(const void *arg)

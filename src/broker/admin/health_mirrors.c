@@ -22,6 +22,9 @@ static struct mirrors_finding mirrors_topic_fault(const struct mirror_status *s,
     } else if (s->is_blocked) {
         f.problem = PROBLEM_MIRROR_BLOCKED;
         f.text = MIRROR_BLOCKED_TEXT;
+    } else if (s->is_partial) {
+        f.problem = PROBLEM_MIRROR_PARTIAL;
+        f.text = MIRROR_PARTIAL_TEXT;
     } else if (s->late > 0) {
         f.problem = PROBLEM_MIRROR_LATE_WRITES;
         f.text = arena_printf(arena, "has stopped, and the source has %" PRId64 " more offset%s",

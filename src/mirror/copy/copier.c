@@ -6,6 +6,7 @@
 #include "internal.h"
 
 #include <chronik/base/states.h>
+#include <chronik/meta/features.h>
 
 #include <inttypes.h>
 
@@ -14,6 +15,7 @@ enum {
     REPORT_TIMEOUT_S = 5,
     SILENCE_MS = 2 * FETCH_WAIT_MS, /* a source that is idle responds sooner */
     CAUGHT_UP_MIN_MS = 5000,        /* between a partition's reports that it has caught up */
+    START_MIN_S = 10,               /* between a partition's reports of the source's log start */
 };
 
 /* Copying can be stopped or interrupted in every phase. */
@@ -130,6 +132,10 @@ void copier_describe(struct copier *c, struct describe_mirrors_response_partitio
     to->bytes_per_s = c->bytes_per_s;
     to->problem = text_of(c->problem);
     to->is_refilling &= !c->has_caught_up;
+    /* R12. Our own retention may be ahead of the source's, so our log start alone proves nothing. */
+    to->is_partial = to->stage == MIRROR_STAGE_COPYING && c->named_start >= 0 &&
+                     c->named_start < c->highest_start &&
+                     c->named_start < log_start_offset(c->watch.partition->log);
     if (c->heard_ns != 0) {
         bool lags = c->watch.partition->high_watermark < c->source_end;
         to->source_end = c->source_end;
@@ -220,6 +226,13 @@ static bool copier_report(const struct copier *c, const struct image_topic *topi
     if (m->is_refilling && c->has_caught_up) {
         return report_event(report, MIRROR_EVENT_REFILLED, 0);
     }
+    const struct mirrors *all = c->copiers->all;
+    if (c->highest_start > m->source_start &&
+        image_level(meta_image(all->meta)) >= LEVEL_OF_SOURCE_STARTS &&
+        (c->start_reported_ns == 0 ||
+         loop_now_ns(all->loop) >= c->start_reported_ns + START_MIN_S * NS_PER_S)) {
+        return report_event(report, MIRROR_EVENT_STARTS, c->highest_start);
+    }
     int64_t interval_ms = max_i64(config->delete_retention_ms / 4, CAUGHT_UP_MIN_MS);
     return config->compact && c->caught_up_ms - m->caught_up_ms > interval_ms &&
            report_event(report, MIRROR_EVENT_CAUGHT_UP, c->caught_up_ms);
@@ -239,8 +252,12 @@ static void copiers_report(struct copiers *copiers)
     struct list *it;
     request.reports = mem_alloc(REPORTS_MAX * sizeof *request.reports);
     while (request.n_reports < REPORTS_MAX && (it = list_pop_front(&copiers->reporting)) != NULL) {
-        const struct copier *c = container_of(it, struct copier, queue);
-        request.n_reports += copier_report(c, copier_topic(c), &request.reports[request.n_reports]);
+        struct copier *c = container_of(it, struct copier, queue);
+        struct meta_report_mirrored_request_report *report = &request.reports[request.n_reports];
+        request.n_reports += copier_report(c, copier_topic(c), report);
+        if (report->event == MIRROR_EVENT_STARTS) {
+            c->start_reported_ns = loop_now_ns(copiers->all->loop);
+        }
     }
     if (request.n_reports > 0) {
         uint64_t deadline_ns = loop_now_ns(copiers->all->loop) + REPORT_TIMEOUT_S * NS_PER_S;
@@ -309,6 +326,9 @@ static void copier_step(struct copier *c)
         start > log_start_offset(p->log)) {
         partition_delete_records(p, start);
     }
+    if (c->phase == COPY_STREAMING) {
+        c->highest_start = max_i64(c->highest_start, start);
+    }
     if (m->stage == MIRROR_STAGE_SEALING) {
         seal_step(c, m);
     }
@@ -372,6 +392,8 @@ static struct copier *copier_new(struct copiers *copiers, struct partition *p,
                           .held_start = m->skipped > 0 ? -1 : 0,
                           .sealed_end = -1,
                           .skipped = m->skipped,
+                          .named_start = -1,
+                          .highest_start = m->stage == MIRROR_STAGE_WAITING ? 0 : m->source_start,
                           .synced_ns = loop_now_ns(copiers->all->loop),
                           .caught_up_ms =
                               min_i64(m->caught_up_ms, loop_wall_ms(copiers->all->loop)) };

@@ -572,6 +572,7 @@ void intake_begin(struct intake *in, struct copier *c, const struct fetch_respon
                            .previous_end = c->heard_ns != 0 ? c->source_end : -1 };
     if (from->log_start_offset >= 0) {
         c->source_start = min_i64(from->log_start_offset, c->position);
+        c->named_start = from->log_start_offset;
     }
     if (c->phase == COPY_STREAMING) {
         intake_heard(in);

@@ -95,6 +95,9 @@ struct copier {
     struct seal_search *search;
     int64_t markers_end; /* from the mirrored end up to here the source has only markers */
     int64_t skipped;
+    int64_t named_start;   /* the log start in the source's last response; -1: not known */
+    int64_t highest_start; /* of those that this leader has followed (R12) */
+    uint64_t start_reported_ns;
 
     int64_t source_start, source_end, source_stable_end;
     uint64_t heard_ns;       /* when those were valid */

@@ -182,7 +182,7 @@ static bool epochs_are_compacted(const struct partition *p, int32_t epoch, int64
                                  int64_t leader_end)
 {
     bool is_clean =
-        (!p->recovering && !is_being_added(p)) || (epoch < 0 && mirrored_ends_at_cut(p));
+        !partition_may_have_missed_election(p) || (epoch < 0 && mirrored_ends_at_cut(p));
     return (epoch < 0 || partition_may_have_holes(p)) && is_clean &&
            divergence < p->high_watermark && leader_end >= p->high_watermark;
 }

@@ -7,6 +7,7 @@
 #include "hiding.h"
 
 #include <chronik/meta/adoption.h>
+#include <chronik/meta/features.h>
 #include <chronik/meta/kept.h>
 #include <chronik/meta/meta.h>
 #include <chronik/replica/trusted_clock.h>
@@ -42,10 +43,25 @@ int64_t hiding_released(const struct hiding *h)
     return max_i64(hiding_restorable_start(p), min_i64(h->release_to, log_hidden_end(p->log)));
 }
 
+static int64_t hiding_span_ms(struct partition *p)
+{
+    return max_i64(kept_records_ends_ms(p, 0) / HIDING_SPANS, 1);
+}
+
+/* A step that keeps its first time may have records from up to the end of its span. */
 int64_t hiding_step_ends_ms(struct partition *p, const struct image_hidden *hidden, int32_t i)
 {
     const struct stray_hold hold = { .target = hidden->holder, .renewed_ms = hidden->held_ms };
-    return kept_records_ends_ms(p, hidden->since_ms[i], &hold);
+    int64_t since_ms = min_i64(hidden->since_ms[i], INT64_MAX / 4);
+    if (hold.renewed_ms > 0 &&
+        kept_hold_is_active(p->replicas, &hold, kept_records_ends_ms(p, 0))) {
+        return GRACE_HELD;
+    }
+    if (image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_KEPT_LIMIT) {
+        int64_t span_ms = hiding_span_ms(p);
+        since_ms += span_ms - 1 - since_ms % span_ms;
+    }
+    return kept_records_ends_ms(p, max_i64(since_ms, kept_hold_since_ms(p->replicas, &hold)));
 }
 
 bool hidden_is_held(struct partition *p)
@@ -171,8 +187,7 @@ static void hiding_move(const struct hiding *h, struct image_hidden *hidden)
         hidden_lower(hidden, max_i64(h->move_to, hidden->released)); /* rule H4 */
     } else if (h->move == HIDING_HIDES) {
         check(h->move_to <= p->high_watermark); /* rule H1 */
-        int64_t span_ms = kept_records_ends_ms(p, 0, NULL) / HIDING_SPANS;
-        hidden_raise(hidden, h->move_to, h->move_ms, max_i64(span_ms, 1));
+        hidden_raise(hidden, h->move_to, h->move_ms, hiding_span_ms(p), kept_fresh_ms(p->replicas));
     }
     hidden_release(hidden, log_start_offset(p->log));
 }
@@ -189,6 +204,8 @@ static bool hiding_decide(const struct hiding *h, struct image_hidden *ret_next)
     if (h->hold.renewed_ms > 0 && ret_next->n_steps > 0) {
         ret_next->holder = h->hold.target;
         ret_next->held_ms = h->hold.renewed_ms;
+    } else if (h->release_to > ret_next->released && hidden_is_held(p)) {
+        ret_next->held_ms = 0; /* or else each further release would make the writes wait */
     }
     hidden_release(ret_next, h->release_to);
     if (p->role == PARTITION_LEADER) {
@@ -376,6 +393,17 @@ void hidden_logs_tick(struct replicas *r)
     }
 }
 
+void hidden_logs_each(const struct replicas *r, void (*visit)(void *arg, const struct partition *p),
+                      void *arg)
+{
+    list_each (it, &r->hidden_logs.all) {
+        const struct partition *p = container_of(it, struct hiding, link)->partition;
+        if (hiding_restorable_start(p) < log_visible_start(p->log)) {
+            visit(arg, p);
+        }
+    }
+}
+
 void hidden_logs_init(struct replicas *r)
 {
     list_init(&r->hidden_logs.all);
@@ -399,7 +427,7 @@ void hidden_logs_release(struct replicas *r)
 
 bool hidden_hide(struct partition *p, int64_t offset, int64_t since_ms)
 {
-    bool has_no_grace = kept_records_ends_ms(p, 0, NULL) == 0;
+    bool has_no_grace = kept_records_ends_ms(p, 0) == 0;
     bool is_urgent = hiding_disk_is_full(log_store(p->log)) && !partition_needs_bucket(p);
     bool deletes = hiding_is_alone(p) ? has_no_grace || is_urgent
                                       : has_no_grace && hiding_metadata(p)->n_steps == 0;
@@ -458,26 +486,16 @@ bool hidden_drop(struct partition *p, int64_t end)
     return hidden->released >= end;
 }
 
-/* The metadata has one hold. Two restores share a hold without a target, which lasts for
- * STRAY_HOLD_MIN_MS whatever becomes of either restore. */
+/* Another restore's young hold counts too, or two restores could displace each other for ever. */
 bool hidden_hold(struct partition *p, const struct uuid *target)
 {
     const struct image_hidden *hidden = hiding_metadata(p);
     int64_t now_ms = kept_now_ms(p->replicas);
-    bool is_held = hidden_is_held(p);
-    bool is_shared =
-        is_held && !uuid_is_zero(&hidden->holder) && !uuid_equal(&hidden->holder, target);
-    if (hidden->n_steps == 0 || p->log == NULL) {
-        return false;
+    bool is_held = hidden_is_held(p) && now_ms - hidden->held_ms < HIDING_RENEWAL_MS;
+    if (hidden->n_steps > 0 && p->log != NULL &&
+        !(is_held && uuid_equal(&hidden->holder, target)) && hiding_of(p)->hold.renewed_ms == 0) {
+        p->hiding->hold = (struct stray_hold){ *target, max_i64(now_ms, hidden->held_ms + 1) };
+        hiding_wake(p->hiding);
     }
-    if (is_held && !is_shared && now_ms - hidden->held_ms < HIDING_RENEWAL_MS) {
-        return true;
-    }
-    struct hiding *h = hiding_of(p);
-    if (h->hold.renewed_ms == 0) {
-        h->hold = (struct stray_hold){ .target = is_shared ? UUID_ZERO : *target,
-                                       .renewed_ms = max_i64(now_ms, hidden->held_ms + 1) };
-        hiding_wake(h);
-    }
-    return false;
+    return is_held;
 }

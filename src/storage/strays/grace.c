@@ -11,8 +11,12 @@ enum {
     GRACE_BATCH = 1000,      /* directories that one turn checks, and one job removes */
     GRACE_LOGS_MAX = 200000, /* in one store; beyond this number the oldest are removed */
     GRACE_INODES_MAX = 100000,
-    GRACE_FREEING_S = 3, /* for the journal, the removal of the files and a measurement */
+    GRACE_FREEING_S = 3,     /* for the journal, the removal of the files and a measurement */
+    GRACE_LATE_SPACE_S = 35, /* Btrfs shows freed space only after its commit, every 30 seconds */
 };
+
+/* Why kept data gives way. Each need takes all that the previous need takes. */
+enum grace_need { GRACE_FOR_LIMIT, GRACE_FOR_MARGIN, GRACE_FOR_FULL_DISK };
 
 /* ---- the policy -------------------------------------------------------------------------------*/
 
@@ -44,13 +48,33 @@ bool grace_takes_expired(const struct log *log, int64_t offset, bool spares_hidd
            policy->expires(policy, log, offset, spares_hidden);
 }
 
+bool grace_is_held(const struct store *store, const struct stray_dir *dir)
+{
+    struct grace_policy *policy = store->strays.grace.policy;
+    return dir->hold.renewed_ms > 0 && (policy == NULL || policy->is_held(policy, dir));
+}
+
+/* An order to drop the directory, which makes it due at the time 0, overrides its hold. */
 int64_t stray_dir_ends_ms(const struct store *store, const struct stray_dir *dir)
 {
     struct grace_policy *policy = store->strays.grace.policy;
-    if (policy != NULL) {
-        return policy->ends_ms(policy, dir);
+    if (policy == NULL) {
+        return dir->terms.since_ms > 0 ? GRACE_HELD : GRACE_PERMANENT;
     }
-    return dir->terms.since_ms > 0 ? GRACE_HELD : GRACE_PERMANENT;
+    int64_t ends_ms = policy->ends_ms(policy, dir);
+    return ends_ms > 0 && ends_ms < GRACE_HELD && grace_is_held(store, dir) ? GRACE_HELD : ends_ms;
+}
+
+static bool grace_may_go(const struct store *store, const struct stray_dir *dir,
+                         enum grace_need need)
+{
+    struct grace_policy *policy = store->strays.grace.policy;
+    if (need == GRACE_FOR_FULL_DISK && policy->has_limit) {
+        return policy->ends_ms(policy, dir) < GRACE_HELD;
+    }
+    return stray_dir_ends_ms(store, dir) < GRACE_HELD &&
+           (need != GRACE_FOR_LIMIT ||
+            (dir->terms.since_ms > 0 && dir->terms.since_ms < policy->fresh_from_ms));
 }
 
 struct stray_total store_permanent_strays(const struct store *store)
@@ -111,7 +135,7 @@ void grace_free_space(const struct store *store, uint64_t wanted_bytes)
     }
     for (size_t i = 0; i < list.n && grace_lacks_room(store, wanted_bytes); i++) {
         const struct stray_dir *dir = list.by_age[i];
-        if (dir->terms.since_ms > 0 && (dir->holds == NULL || wanted_bytes == UINT64_MAX)) {
+        if (dir->terms.since_ms > 0 && (dir->hold.renewed_ms == 0 || wanted_bytes == UINT64_MAX)) {
             grace_remove_dir(store, dir->path, NULL);
         }
     }
@@ -189,11 +213,13 @@ static void grace_job_start(struct store *store, uint64_t wanted_bytes)
     }
 }
 
-static void grace_evict_oldest(struct store *store, size_t n, uint64_t wanted_bytes)
+/* Takes up to `n` directories whose grace period began until `last_ms`. */
+static void grace_evict_oldest(struct store *store, enum grace_need need, size_t n, int64_t last_ms,
+                               uint64_t wanted_bytes)
 {
     const struct stray_list *known = &store->strays.known;
-    for (size_t i = 0; i < known->n && n > 0; i++) {
-        if (stray_dir_ends_ms(store, known->by_age[i]) < GRACE_HELD) {
+    for (size_t i = 0; i < known->n && n > 0 && known->by_age[i]->terms.since_ms <= last_ms; i++) {
+        if (grace_may_go(store, known->by_age[i], need)) {
             grace_job_add(store, known->by_age[i]);
             n--;
         }
@@ -214,7 +240,7 @@ void store_expire_grace(struct store *store, int64_t now_ms)
     }
     room_appended(store); /* other programs may fill the disk of an idle store */
     if (known->n > GRACE_LOGS_MAX) {
-        grace_evict_oldest(store, GRACE_BATCH, UINT64_MAX);
+        grace_evict_oldest(store, GRACE_FOR_MARGIN, GRACE_BATCH, INT64_MAX, UINT64_MAX);
         return;
     }
     for (size_t i = 0; i < min_u64(known->n, GRACE_BATCH); i++) {
@@ -249,7 +275,7 @@ void grace_count_holds(struct store *store)
     uint64_t bytes = 0;
     for (size_t i = 0; known->has_holds && i < known->n; i++) {
         const struct stray_dir *dir = &known->items[i];
-        if (dir->holds != NULL && dir->terms.since_ms > 0 &&
+        if (dir->hold.renewed_ms > 0 && dir->terms.since_ms > 0 &&
             stray_dir_ends_ms(store, dir) == GRACE_HELD) {
             bytes += dir->own_bytes;
         }
@@ -264,34 +290,110 @@ static bool grace_dirs_have_room(const struct store *store)
 
 /* Returns the time at which the first grace period began among the directories that can give way,
  * or INT64_MAX. */
-static int64_t grace_oldest_ms(const struct store *store)
+static int64_t grace_oldest_ms(const struct store *store, enum grace_need need)
 {
     const struct stray_list *known = &store->strays.known;
     for (size_t i = 0; i < known->n && grace_dirs_have_room(store); i++) {
-        if (stray_dir_ends_ms(store, known->by_age[i]) < GRACE_HELD) {
+        if (grace_may_go(store, known->by_age[i], need)) {
             return known->by_age[i]->terms.since_ms;
         }
     }
     return INT64_MAX;
 }
 
-/* Returns true if hidden records are giving way. They do so before any younger directory. */
-static bool grace_release_hidden(struct store *store, uint64_t bytes)
+static bool grace_hidden_have_room(const struct grace *grace)
+{
+    return (grace->policy->has_limit ? grace->hidden.all : grace->hidden.unheld) > 0;
+}
+
+/* Returns the bytes of the hidden records that are giving way before any younger directory. */
+static uint64_t grace_release_hidden(struct store *store, struct shortage *shortage)
 {
     struct grace *grace = &store->strays.grace;
-    if (grace->hidden.unheld == 0) {
-        return false;
+    shortage->before_ms =
+        grace_oldest_ms(store, shortage->spares_fresh ? GRACE_FOR_LIMIT : GRACE_FOR_MARGIN);
+    shortage->next_ms = INT64_MAX;
+    if (!grace_hidden_have_room(grace)) {
+        return 0;
     }
     if (!journal_is_stuck(store->journal) && log_ops_free_segments(store)) {
         removals_make_room(store);
-        return true; /* the measurement does not show that space yet */
+        return 1; /* the measurement does not show that space yet */
     }
-    const struct shortage shortage = { .bytes = max_u64(bytes, 1),
-                                       .before_ms = grace_oldest_ms(store),
-                                       .full_since_ns = grace->full_since_ns };
-    bool gives_way = grace->policy->makes_room(grace->policy, store, &shortage);
-    grace->hidden_is_stuck = !gives_way && grace->full_since_ns != 0;
-    return gives_way;
+    uint64_t bytes = grace->policy->makes_room(grace->policy, store, shortage);
+    grace->hidden_is_stuck = bytes == 0 && grace->full_since_ns != 0;
+    return bytes;
+}
+
+/* Returns the bytes by which the disk's usage exceeds that percentage. */
+static uint64_t grace_bytes_above(const struct store *store, unsigned percent)
+{
+    uint64_t wanted_bytes = store->space.total / 100 * (100 - percent);
+    return wanted_bytes - min_u64(wanted_bytes, store->space.available);
+}
+
+/* A hundredth of the disk stays, so that small mistakes can be undone on a shared disk. */
+uint64_t store_grace_excess(const struct store *store)
+{
+    const struct grace_policy *policy = store->strays.grace.policy;
+    uint64_t kept = grace_bytes(store), spared = min_u64(kept, store->space.total / 100);
+    return policy != NULL ? min_u64(grace_bytes_above(store, policy->limit_percent), kept - spared)
+                          : 0;
+}
+
+/* A disk on which kept data gives way is slightly below its limit for most of the time. */
+bool store_grace_is_at_limit(const struct store *store, uint64_t added_bytes)
+{
+    const struct grace_policy *policy = store->strays.grace.policy;
+    return policy != NULL && policy->has_limit && policy->limit_percent < 100 &&
+           grace_bytes_above(store, (unsigned)max_i64(policy->limit_percent - 2LL, 0)) > 0 &&
+           grace_bytes(store) + added_bytes > store->space.total / 100;
+}
+
+/* Returns the bytes of the directories that give way for the limit. A directory goes as a whole, so
+ * it stays, with all younger kept data, until the disk needs a quarter of it. */
+static uint64_t grace_evict_excess(struct store *store, uint64_t excess, int64_t last_ms)
+{
+    const struct stray_list *known = &store->strays.known;
+    uint64_t bytes = 0;
+    for (size_t i = 0, n = 0; i < known->n && n < GRACE_BATCH && bytes < excess; i++) {
+        const struct stray_dir *dir = known->by_age[i];
+        if (!grace_may_go(store, dir, GRACE_FOR_LIMIT)) {
+            continue;
+        }
+        if (dir->terms.since_ms > last_ms || dir->own_bytes / 4 > excess - bytes) {
+            break;
+        }
+        grace_job_add(store, dir);
+        bytes += dir->own_bytes;
+        store->strays.grace.n_evicted++;
+        n++;
+    }
+    grace_job_start(store, 0);
+    return bytes;
+}
+
+/* What has given way counts as free until the file system has returned half of its last part. */
+static void grace_keep_limit(struct store *store)
+{
+    struct grace *grace = &store->strays.grace;
+    uint64_t now_ns = loop_now_ns(store->loop), excess = store_grace_excess(store);
+    uint64_t level = store->space.available + store->stats.append_bytes;
+    if (level >= grace->awaited.level || now_ns >= grace->awaited.until_ns) {
+        grace->awaited.bytes = 0;
+    }
+    if (!grace->policy->has_limit || excess == 0 || removals_make_room(store) ||
+        excess <= grace->awaited.bytes || !stray_dirs_are_settled(store)) {
+        return;
+    }
+    struct shortage shortage = { .bytes = excess - grace->awaited.bytes, .spares_fresh = true };
+    uint64_t bytes = grace_release_hidden(store, &shortage);
+    bytes = bytes > 0 ? bytes : grace_evict_excess(store, shortage.bytes, shortage.next_ms);
+    if (bytes > 1) {
+        grace->awaited.bytes += bytes;
+        grace->awaited.level = level + bytes / 2;
+        grace->awaited.until_ns = now_ns + GRACE_LATE_SPACE_S * NS_PER_S;
+    }
 }
 
 void grace_make_room(struct store *store, const struct disk_space *space)
@@ -308,38 +410,42 @@ void grace_make_room(struct store *store, const struct disk_space *space)
     } else if (grace->full_since_ns == 0) {
         grace->full_since_ns = max_u64(loop_now_ns(store->loop), 1);
     }
-    if ((is_short || has_failed) &&
-        (store->reclaim.n_files > 0 || store->removals.running != NULL)) {
+    grace->is_exhausted &= is_short || has_failed;
+    if (store->reclaim.n_files > 0 || store->removals.running != NULL) {
         return; /* the space that is being freed may be enough */
     }
     grace->checkpoint_failed = false;
     if (grace->policy == NULL || grace->job != NULL || !store_takes_changes(store)) {
         return;
     }
+    if (grace->full_since_ns == 0) {
+        grace_keep_limit(store);
+    }
     /* Segments that wait for their removal may be links to kept files, and hold their space. */
-    if (is_short && !has_failed && grace_has_room_to_give(store) && removals_make_room(store)) {
+    if (grace->job != NULL || (!has_failed && (!is_short || (grace_has_room_to_give(store) &&
+                                                             removals_make_room(store))))) {
         return;
     }
     /* A quota or a lack of inodes does not say how many bytes are missing. */
-    uint64_t lacking = space->available < wanted_bytes ? wanted_bytes - space->available
-                                                       : grace->hidden.unheld / 4;
-    if ((is_short || has_failed) && grace_release_hidden(store, lacking)) {
+    struct shortage shortage = { .bytes = space->available < wanted_bytes
+                                              ? wanted_bytes - space->available
+                                              : grace->hidden.all / 4 + 1,
+                                 .full_since_ns = grace->full_since_ns };
+    if (grace_release_hidden(store, &shortage) > 0) {
         return;
     }
-    if (is_short) {
-        grace_evict_oldest(store, GRACE_BATCH, wanted_bytes);
-    } else if (has_failed) { /* a quota does not show in the free space */
-        grace_evict_oldest(store, min_u64(1 + store->strays.known.n / 4, GRACE_BATCH), UINT64_MAX);
-    } else {
-        grace->is_exhausted = false;
-        return;
+    size_t n = is_short ? GRACE_BATCH : min_u64(1 + store->strays.known.n / 4, GRACE_BATCH);
+    wanted_bytes = is_short ? wanted_bytes : UINT64_MAX; /* a quota does not show as used space */
+    grace_evict_oldest(store, GRACE_FOR_MARGIN, n, shortage.next_ms, wanted_bytes);
+    if (grace->job == NULL && grace->full_since_ns != 0) {
+        grace_evict_oldest(store, GRACE_FOR_FULL_DISK, n, INT64_MAX, wanted_bytes);
     }
     backup_trim(store);
     if (grace->job != NULL) {
         removals_make_room(store);
         return;
     }
-    grace->is_exhausted = true;
+    grace->is_exhausted = grace_oldest_ms(store, GRACE_FOR_FULL_DISK) == INT64_MAX;
     if (has_failed || store_writable(store) == -ENOSPC) {
         discards_give_up_grace(store);
     }
@@ -353,9 +459,9 @@ void grace_expect_room(struct store *store)
 bool grace_has_room_to_give(const struct store *store)
 {
     const struct grace *grace = &store->strays.grace;
-    return grace->policy != NULL &&
-           (grace_dirs_have_room(store) || (grace->hidden.unheld > 0 && !grace->hidden_is_stuck) ||
-            loop_now_ns(store->loop) < grace->freeing_until_ns);
+    return grace->policy != NULL && (grace_dirs_have_room(store) ||
+                                     (grace_hidden_have_room(grace) && !grace->hidden_is_stuck) ||
+                                     loop_now_ns(store->loop) < grace->freeing_until_ns);
 }
 
 bool store_stays_full(const struct store *store)

@@ -45,13 +45,6 @@ static void stray_dir_release(struct stray_dir *dir)
     free(dir->path);
     free(dir->topic);
     free(dir->why);
-    free(dir->holds);
-}
-
-static struct stray_hold *stray_holds_dup(const struct stray_hold *holds)
-{
-    size_t size = STRAY_HOLDS * sizeof *holds;
-    return holds != NULL ? memcpy(mem_alloc(size), holds, size) : NULL;
 }
 
 void stray_list_release(struct stray_list *list)
@@ -104,7 +97,6 @@ static void stray_list_add(const struct store *store, struct stray_list *list, c
         dir.path = mem_strdup(path);
         dir.topic = mem_strdup(known->topic);
         dir.why = mem_strdup(known->why);
-        dir.holds = stray_holds_dup(known->holds);
         if (uuid_equal(&dir.topic_id, &store->strays.checked)) {
             dir.lacks_files = stray_lacks_files(&dir);
         }
@@ -119,7 +111,7 @@ static void stray_list_add(const struct store *store, struct stray_list *list, c
     list->items = mem_grow(list->items, &list->cap, list->n + 1, sizeof *list->items);
     list->items[list->n++] = dir;
     list->grace_bytes += dir.terms.since_ms > 0 ? dir.own_bytes : 0;
-    list->has_holds |= dir.holds != NULL;
+    list->has_holds |= dir.hold.renewed_ms > 0;
     list->n_unused += stray_dir_is_unused(&dir);
 }
 
@@ -238,7 +230,7 @@ struct stray_job {
     struct stray_bounds bounds;
 
     char *to_path; /* the name under which a dropped directory is removed */
-    struct stray_hold *holds;
+    struct stray_hold hold;
     void (*done)(void *arg, int error);
     void *arg;
 };
@@ -248,7 +240,6 @@ static void stray_job_free(struct stray_job *op)
     store_job_end(op->store);
     free(op->path);
     free(op->to_path);
-    free(op->holds);
     free(op);
 }
 
@@ -288,7 +279,7 @@ int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stra
 static void stray_dir_run_hold(struct job *job)
 {
     struct stray_job *op = container_of(job, struct stray_job, job);
-    op->error = stray_write_holds(op->path, op->holds);
+    op->error = stray_write_hold(op->path, &op->hold);
 }
 
 static void stray_dir_held(struct job *job)
@@ -302,7 +293,7 @@ static void stray_dir_held(struct job *job)
     stray_job_free(op);
 }
 
-int stray_dir_hold(struct store *store, const struct stray_dir *dir, const struct stray_hold *holds,
+int stray_dir_hold(struct store *store, const struct stray_dir *dir, struct stray_hold hold,
                    void (*done)(void *arg, int error), void *arg)
 {
     struct stray_dirs *strays = &store->strays;
@@ -316,16 +307,13 @@ int stray_dir_hold(struct store *store, const struct stray_dir *dir, const struc
     if (strays->scanning || strays->is_holding || strays->grace.job != NULL) {
         return -EAGAIN;
     }
-    free(dir->holds);
-    strays->known.items[dir - strays->known.items].holds = stray_holds_dup(holds);
+    strays->known.items[dir - strays->known.items].hold = hold;
     strays->known.has_holds = strays->is_holding = true;
     grace_count_holds(store);
     struct stray_job *op = mem_alloc(sizeof *op);
-    *op = (struct stray_job){ .store = store,
-                              .path = mem_strdup(dir->path),
-                              .holds = stray_holds_dup(holds),
-                              .done = done,
-                              .arg = arg };
+    *op = (struct stray_job){
+        .store = store, .path = mem_strdup(dir->path), .hold = hold, .done = done, .arg = arg
+    };
     store_job_start(store, &op->job, stray_dir_run_hold, stray_dir_held);
     return -EINPROGRESS;
 }

@@ -20,8 +20,8 @@
  * only under the name in the note. Other logs may have another name, since recovery completes an
  * interrupted removal under a new name.
  *
- * The file chronik-held has a line for each struct stray_hold: the target's id, a space and the
- * time. The file stays when the restores end.
+ * The file chronik-held has a struct stray_hold: the target's id, a space and the time. Release 1.2
+ * wrote up to four such lines, of which the latest counts. The file stays when the restore ends.
  *
  * Any file may be damaged or missing; what can be read is used. */
 #include "storage/internal.h"
@@ -229,34 +229,28 @@ int stray_set_aside(const char *path, const char *stray, const char *why)
 
 /* ---- the hold ---------------------------------------------------------------------------------*/
 
-int stray_write_holds(const char *path, const struct stray_hold *holds)
+int stray_write_hold(const char *path, const struct stray_hold *hold)
 {
     char id[UUID_TEXT_LEN + 1], *file = mem_sprintf("%s/" STRAY_HOLD, path);
     struct buf content = { 0 };
-    for (size_t i = 0; i < STRAY_HOLDS; i++) {
-        buf_printf(&content, "%s %" PRId64 "\n", uuid_format(&holds[i].target, id),
-                   holds[i].renewed_ms);
-    }
+    buf_printf(&content, "%s %" PRId64 "\n", uuid_format(&hold->target, id), hold->renewed_ms);
     int error = file_replace(file, buf_bytes(&content));
     buf_release(&content);
     free(file);
     return error;
 }
 
-static void stray_read_holds(struct stray_dir *dir)
+static void stray_read_hold(struct stray_dir *dir)
 {
     char *file = mem_sprintf("%s/" STRAY_HOLD, dir->path);
     struct buf content = { 0 };
-    if (file_load(file, KIB(1), &content) == 0 && content.len > 0) {
-        struct text rest = text_part((char *)content.data, content.len);
-        dir->holds = mem_zalloc_array(STRAY_HOLDS, sizeof *dir->holds);
-        for (size_t i = 0; i < STRAY_HOLDS && rest.len > 0; i++) {
-            struct text line = text_cut(&rest, '\n');
-            struct stray_hold hold;
-            if (uuid_parse(text_cut(&line, ' '), &hold.target) &&
-                text_to_i64(line, &hold.renewed_ms)) {
-                dir->holds[i] = hold;
-            }
+    file_load(file, KIB(1), &content);
+    for (struct text rest = text_part((char *)content.data, content.len); rest.len > 0;) {
+        struct text line = text_cut(&rest, '\n');
+        struct stray_hold hold;
+        if (uuid_parse(text_cut(&line, ' '), &hold.target) && text_to_i64(line, &hold.renewed_ms) &&
+            hold.renewed_ms > dir->hold.renewed_ms) {
+            dir->hold = hold;
         }
     }
     buf_release(&content);
@@ -351,7 +345,7 @@ void stray_describe(struct stray_dir *dir, const struct log_dir_name *name)
     dir->last_epoch = -1;
     dir->own_bytes = dir->file_bytes = dir->bytes;
     stray_read_note(dir, name->topic);
-    stray_read_holds(dir);
+    stray_read_hold(dir);
     log_dir_id(dir->path, &dir->topic_id);
     if (dir->terms.kind == STRAY_KIND_RECORDS) {
         return;

@@ -205,21 +205,14 @@ static uint64_t trim_spared_bytes(const struct store *store)
     return room_kept(store) / 2;
 }
 
-/* The source of a restore must not change, also while that restore is interrupted. */
-static bool trim_is_held(const struct store *store, const struct stray_dir *dir)
-{
-    struct grace_policy *policy = store->strays.grace.policy;
-    return dir->holds != NULL && (policy == NULL || policy->is_held(policy, dir));
-}
-
 /* Returns false if the partition's log has nothing new to compare with the stray. A suffix that was
  * copied for a truncation equals the log until that truncation, and a kept range is meant to
- * outlast the log. */
+ * outlast the log. The source of a restore must not change, also while it is interrupted. */
 static bool trim_start(struct store *store, const struct stray_dir *dir)
 {
     struct log *log = store_find(store, &dir->topic_id, dir->partition);
     if (log == NULL || log->has_kept_suffix || log->damage != NULL || log->start > dir->start ||
-        discard_is_kept_range(dir) || trim_is_held(store, dir) || !list_empty(&log->ops)) {
+        discard_is_kept_range(dir) || grace_is_held(store, dir) || !list_empty(&log->ops)) {
         return false;
     }
     if (dir->wanted_bytes > 0 &&

@@ -14,7 +14,7 @@ struct stray_list {
     size_t n, cap;
     const struct stray_dir **by_age; /* all items, by the beginning of their grace period */
     uint64_t grace_bytes;            /* of the items whose note gives them a grace period */
-    bool has_holds;                  /* an item has `holds` */
+    bool has_holds;                  /* an item has a hold, which may have ended */
     size_t n_unused;                 /* see stray_dir_is_unused() */
 };
 
@@ -30,6 +30,10 @@ struct grace {
     bool hidden_is_stuck;       /* the disk is full, and no hidden records are giving way */
     uint64_t freeing_until_ns;  /* until then, deleted records may still have their space */
     uint64_t full_since_ns;     /* 0: the last measurement has found room */
+    struct {
+        uint64_t bytes, until_ns;
+        uint64_t level; /* the sum of the free and of the appended bytes that ends the wait */
+    } awaited;          /* the space that has given way for the limit */
 };
 
 /* The calls of log_keep_prefix() that have not ended (kept_prefix.c). */
@@ -70,8 +74,11 @@ bool grace_takes_expired(const struct log *log, int64_t offset, bool spares_hidd
 void kept_prefixes_work(struct store *store);
 bool kept_prefix_is_pending(const struct log *log);
 
-/* Call with each measurement of the disk. Ends the oldest grace periods if the disk is short. */
+/* Call with each measurement of the disk. Ends the oldest grace periods if they must end. */
 void grace_make_room(struct store *store, const struct disk_space *space);
+
+/* Returns true if an unfinished restore may have a lease on the directory. */
+bool grace_is_held(const struct store *store, const struct stray_dir *dir);
 
 /* Updates `held_bytes`. */
 void grace_count_holds(struct store *store);
@@ -81,9 +88,6 @@ void grace_expect_room(struct store *store);
 
 /* Returns true if an append should wait for grace_make_room() instead of being refused. */
 bool grace_has_room_to_give(const struct store *store);
-
-/* Returns the bytes that count as free because grace_make_room() can free them. */
-uint64_t grace_bytes(const struct store *store);
 
 /* Removes the batches from strays that the logs have too (stray_trim.c). */
 void stray_trim_work(struct store *store);
@@ -110,8 +114,8 @@ int stray_write_terms(const char *path, const char *stray_path, struct text topi
  * log's segments. The note also has the end offset and the sizes. It fails on a full disk. */
 int stray_write_links_note(const char *path, const struct stray_dir *dir);
 
-/* Makes the STRAY_HOLDS holds of the directory durable. */
-int stray_write_holds(const char *path, const struct stray_hold *holds);
+/* Makes the directory's hold durable. */
+int stray_write_hold(const char *path, const struct stray_hold *hold);
 
 /* Sets the members of `dir` that its note has. `topic` stands in for a missing name. */
 void stray_read_note(struct stray_dir *dir, struct text topic);

@@ -246,6 +246,7 @@ static void finish_new_start(struct log_op *op)
     struct store *store = log->store;
     bool has_producers = op->job.producers_files.len > 0 && !log_is_deleted(log);
     bool is_urgent = log->first < op->offset || store_is_nearly_full(store) ||
+                     store_grace_is_at_limit(store, 0) ||
                      (store_is_short_of_space(store) && grace_has_room_to_give(store));
     while (op->n_removed < op->n_gone) {
         remove_segment(log, op->gone[op->n_removed++], is_urgent ? 0 : delay_ns(log));

@@ -248,6 +248,7 @@ struct mirror_progress admin_mirror_progress(const struct describe_mirrors_respo
         sum.silent_ms = max_i64(sum.silent_ms, p->silent_ms);
         sum.bytes_per_s += max_i64(p->bytes_per_s, 0);
         sum.is_stale |= p->is_stale;
+        sum.is_partial |= p->is_partial;
         sum.is_refilling |= p->is_refilling;
         sum.is_blocked |= p->is_blocked;
         sum.has_open_transaction |=

@@ -38,7 +38,7 @@ struct mirror_progress {
     int64_t skipped, late; /* offsets */
     int32_t n_in[MIRROR_STAGES];
     int8_t fault; /* of the topic or of a partition, until it stops */
-    bool is_stale, is_blocked, is_refilling, has_open_transaction;
+    bool is_stale, is_partial, is_blocked, is_refilling, has_open_transaction;
     bool is_rewound;     /* the source has lost records since the stop, which hides late writes */
     struct text problem; /* of a partition; null: none */
 };

@@ -41,6 +41,20 @@ struct seek_line {
 const char *seek_read_line(struct text line, const struct topics *topics, struct text group,
                            struct arena *arena, struct seek_line *ret_line);
 
+/* A list of offsets is a word such as "orders:0=12,1=7,payments:0=3". */
+struct seek_list {
+    struct text rest;
+    struct text topic; /* of the current item; null: the list has named none so far */
+    int32_t partition;
+    int64_t offset;
+};
+
+/* Moves to the next item. Returns false at the end, and with a non-null `rest` at an error. */
+bool seek_next_offset(struct seek_list *list);
+
+/* Appends an item to a list. `topic` is NULL if it is that of the previous item. */
+void seek_put_offset(struct buf *list, const char *topic, int32_t partition, int64_t offset);
+
 /* Allocates an item for each partition of the topics. */
 void seek_init(struct admin *admin, struct seek *seek, const struct topics *topics);
 void seek_add(struct seek *seek, const struct topic *topic, int32_t partition,

@@ -78,3 +78,25 @@ const char *seek_read_line(struct text line, const struct topics *topics, struct
     ret_line->partition = (int32_t)partition;
     return NULL;
 }
+
+bool seek_next_offset(struct seek_list *list)
+{
+    struct text rest = list->rest, item = rest.data != NULL ? text_cut(&rest, ',') : TEXT_NULL;
+    int64_t partition;
+    if (item.len > 0 && memchr(item.data, ':', item.len) != NULL) {
+        list->topic = text_cut(&item, ':');
+    }
+    if (item.len == 0 || !text_to_i64(text_cut(&item, '='), &partition) || partition < 0 ||
+        partition > INT32_MAX || !text_to_i64(item, &list->offset) || list->offset < 0) {
+        return false;
+    }
+    list->rest = rest;
+    list->partition = (int32_t)partition;
+    return true;
+}
+
+void seek_put_offset(struct buf *list, const char *topic, int32_t partition, int64_t offset)
+{
+    buf_printf(list, "%s%s%s%d=%lld", list->len > 0 ? "," : "", topic != NULL ? topic : "",
+               topic != NULL ? ":" : "", partition, (long long)offset);
+}

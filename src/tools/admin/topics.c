@@ -30,7 +30,7 @@ static void topics_add(struct admin *admin, struct topics *topics,
     topic->remote_size = -1;
     topic->stats = admin_items(admin, response->n_partitions, partition_stats);
     for (int32_t i = 0; i < response->n_partitions; i++) {
-        topic->stats[i] = (struct partition_stats){ -1, -1, -1, -1 };
+        topic->stats[i] = (struct partition_stats){ -1, -1, -1, -1, 0, 0 };
     }
     if (response->n_partitions > 0) {
         qsort(response->partitions, (size_t)response->n_partitions, sizeof *response->partitions,
@@ -177,8 +177,8 @@ static bool topics_is_led(const struct topic *topic, const struct metadata_respo
 }
 
 /* Returns NULL if the partition was not requested. */
-static struct partition_stats *topics_stats(const struct topics *topics, struct text name,
-                                            int32_t partition)
+struct partition_stats *topics_stats(const struct topics *topics, struct text name,
+                                     int32_t partition)
 {
     struct topic *topic = topics_find(topics, name);
     bool is_there = topic != NULL && partition >= 0 && partition < topic->metadata->n_partitions;

@@ -9,6 +9,7 @@ struct partition_stats {
     int64_t start, end; /* offsets; -1: unknown, as there is no leader */
     int64_t size;       /* bytes of the leader's copy; -1 */
     int64_t since;      /* the first offset since the time of topics_find_time(); -1: none */
+    int64_t hidden_size, hidden_end; /* of the leader's hidden records, after kept_space_read() */
 };
 
 struct topic {
@@ -32,6 +33,10 @@ bool topics_read_all(struct admin *admin, struct topics *ret_topics);
 
 /* Returns NULL if there is no such topic. */
 struct topic *topics_find(const struct topics *topics, struct text name);
+
+/* Returns NULL if there is no such partition. */
+struct partition_stats *topics_stats(const struct topics *topics, struct text name,
+                                     int32_t partition);
 
 /* Fills in the stats, with one request of each kind to each leader. */
 void topics_measure(struct admin *admin, const struct topics *topics);

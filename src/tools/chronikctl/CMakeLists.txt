@@ -127,6 +127,7 @@ chronik_layer(ctl
     commands/storage/kept_list.c
     commands/storage/kept_offsets.c
     commands/storage/kept_restore.c
+    commands/storage/kept_space.c
     commands/storage/kept_undelete.c
     commands/storage/log_restore.c
     commands/storage/log_restore_holds.c

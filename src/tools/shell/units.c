@@ -162,6 +162,25 @@ void units_put_bytes(int64_t bytes, struct buf *out)
     }
 }
 
+static const char *units_string(void (*put)(int64_t, struct buf *), int64_t n, struct arena *arena)
+{
+    struct buf out = { 0 };
+    put(n, &out);
+    const char *string = arena_printf(arena, "%.*s", (int)out.len, (char *)out.data).data;
+    buf_release(&out);
+    return string;
+}
+
+const char *units_time(int64_t ms, struct arena *arena)
+{
+    return units_string(units_put_time, ms, arena);
+}
+
+const char *units_bytes(int64_t bytes, struct arena *arena)
+{
+    return units_string(units_put_bytes, bytes, arena);
+}
+
 static bool setting_is_word(struct text value, const char *word)
 {
     value = text_trim(value);

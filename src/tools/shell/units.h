@@ -21,6 +21,10 @@ int64_t units_round(double amount);
 void units_put_time(int64_t ms, struct buf *out);
 void units_put_bytes(int64_t bytes, struct buf *out);
 
+/* Return the same as a string. */
+const char *units_time(int64_t ms, struct arena *arena);
+const char *units_bytes(int64_t bytes, struct arena *arena);
+
 /* Converts units in the value of a setting whose name ends in .ms or .bytes. */
 struct text setting_value(struct text name, struct text value, struct arena *arena);
 

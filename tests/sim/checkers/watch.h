@@ -107,6 +107,9 @@ bool watch_is_compacted(const struct watch *watch, bool explain);
 /* So it is: all replicas of a partition must have what is committed. */
 void watch_finish(struct watch *watch);
 
+/* Fails if a node keeps committed records in a stray log without a reason. */
+void watch_strays(const struct watch *watch);
+
 /* Nothing but retention deletes; the watch makes sure that it may. */
 void watch_retention(struct watch *watch);
 

@@ -398,6 +398,36 @@ static void check_equal(const struct watched *w, int32_t broker, const struct ba
     }
 }
 
+/* Rule 14 lets a node set committed records aside after the election of a replica that may have
+ * lacked them, if the bucket cannot verify them, or if two of its directories have the log. */
+static bool may_have_strays(const struct watch *watch, const struct broker *broker,
+                            const struct watched *w)
+{
+    const struct image_partition *p = image_partition(broker->meta->image, &w->topic, w->index);
+    const struct history_key *key = watch_key(watch, w);
+    return p == NULL || key == NULL || key->n_losses > 0 || p->recovered_epoch > 0 ||
+           p->disk_epoch > 0 || p->remote != NULL || broker->stores.n > 1;
+}
+
+void watch_strays(const struct watch *watch)
+{
+    for (const struct node *node = watch->nodes; node < watch->nodes + watch->n_nodes; node++) {
+        size_t n;
+        const struct stray_dir *dirs = stray_dirs(node->broker->store, &n);
+        for (size_t i = 0; i < n * watch->n_partitions; i++) {
+            const struct stray_dir *dir = &dirs[i % n];
+            const struct watched *w = watch->partitions[i / n];
+            if (uuid_equal(&dir->topic_id, &w->topic) && dir->partition == w->index &&
+                dir->start < min_i64(dir->committed, dir->end) &&
+                stray_dir_is_permanent(node->broker->store, dir) &&
+                !may_have_strays(watch, node->broker, w)) {
+                world_fail("stray: n%" PRId32 " keeps committed records of %s: %s", node->id,
+                           w->name, dir->why);
+            }
+        }
+    }
+}
+
 void watch_finish(struct watch *watch)
 {
     const struct image *image = image_of(&watch->nodes[0]);

@@ -2,6 +2,7 @@
 #include "scripted.h"
 
 #include <chronik/meta/hidden.h>
+#include <chronik/meta/stray_restore.h>
 #include <chronik/replica/hidden.h>
 #include <errno.h>
 
@@ -278,6 +279,39 @@ static void a_lowered_retention_hides_records(struct life *life)
     AWAIT(p->topic->config.log.retention_bytes < 0);
 }
 
+/* H7. The leader learns late that the wrong retention was corrected, and has records that expire
+ * meanwhile. Its plan must name all the records that it hides. */
+static void a_plan_awaits_the_corrected_retention(struct life *life)
+{
+    struct node *leader = node_in_role(life, "t0", PARTITION_LEADER), *controller;
+    if (node_in_control(life) == leader) {
+        struct machine *was = machine_enter(&leader->machine);
+        meta_resign(leader->broker->meta);
+        machine_leave(was);
+    }
+    AWAIT((controller = node_in_control(life)) != NULL && controller != leader);
+    const struct partition *p = replica_on(leader, "t0");
+    const struct partition *at_controller = replica_on(controller, "t0");
+    struct producer *producer = step_produce(life, -1);
+    AWAIT(log_size(p->log) >= 30000);
+    producer_finish(producer);
+    AWAIT(producer_is_done(producer));
+    history_delete(&life->history, 0, log_end(p->log));
+    operator_set(&life->client, (unsigned)controller->id - 1, "t0", "retention.bytes", "15000");
+    AWAIT(log_visible_start(p->log) > 0 && !hidden_is_moving(p));
+    network_clog(&controller->machine, &leader->machine, 500 * NS_PER_MS);
+    operator_set(&life->client, (unsigned)controller->id - 1, "t0", "retention.bytes", "-1");
+    AWAIT(at_controller->topic->config.log.retention_bytes < 0);
+    EXPECT(p->topic->config.log.retention_bytes > 0);
+    struct describe_strays_request plan = describe_strays_request_default;
+    plan.listing = STRAY_LISTS_SPANS;
+    plan.topic_id = p->topic->id;
+    const struct describe_strays_response *in =
+        step_ask(&life->client, (unsigned)leader->id - 1, &wire_describe_strays, 1, &plan);
+    EXPECT(in != NULL && (in->n_spans == 0 || p->topic->config.log.retention_bytes < 0));
+    AWAIT(p->topic->config.log.retention_bytes < 0);
+}
+
 /* H7. A deliberate lowering has hidden the oldest segments, and a wrong trim ends inside the next
  * segment. */
 static void a_trim_after_a_lowering_is_undone(struct life *life)
@@ -541,6 +575,11 @@ const struct scenario HIDDEN_SCENARIOS[] = {
       .topic_configs = "internal.segment.bytes=4096",
       .adjust = hidden_check_often,
       .run = a_lowered_retention_hides_records },
+    { .name = "a_plan_awaits_the_corrected_retention",
+      .n_nodes = 3,
+      .topic_configs = "internal.segment.bytes=4096",
+      .adjust = hidden_check_often,
+      .run = a_plan_awaits_the_corrected_retention },
     { .name = "a_full_leader_frees_hidden_records",
       .topic_configs = "internal.segment.bytes=100000",
       .run = a_full_leader_frees_hidden_records },

@@ -8,5 +8,6 @@ set_tests_properties(upgrade/nodes_are_upgraded_one_by_one_and_back
                      upgrade/nodes_of_1_0_are_upgraded_and_go_back
                      upgrade/nodes_of_level_14_are_upgraded_and_go_back
                      upgrade/nodes_of_1_1_are_upgraded_and_go_back
+                     upgrade/nodes_of_1_2_are_upgraded_and_go_back
                      upgrade/directories_of_earlier_releases_open_whole
                      PROPERTIES COST 900) # the slowest begin first

@@ -250,10 +250,10 @@ static void a_follower_releases_only_the_space_that_it_needs(void **state)
     struct shortage shortage = { .bytes = BATCH_BYTES * 3 / 2, .before_ms = 1 };
     trim(1, 6);
     run_ms(&fx, 1);
-    assert_false(hidden_make_room(&node->replicas, node->store, &shortage));
+    assert_false(hidden_make_room(&node->replicas.kept_logs.policy, node->store, &shortage));
     shortage.before_ms = INT64_MAX;
-    assert_true(hidden_make_room(&node->replicas, node->store, &shortage));
-    assert_true(hidden_make_room(&node->replicas, node->store, &shortage));
+    assert_true(hidden_make_room(&node->replicas.kept_logs.policy, node->store, &shortage));
+    assert_true(hidden_make_room(&node->replicas.kept_logs.policy, node->store, &shortage));
     grant(2);
     assert_starts(2, 6);
 }
@@ -262,13 +262,13 @@ static void held_records_do_not_give_up_their_space(void **state)
 {
     (void)state;
     struct node *node = &fx.nodes[2];
-    const struct shortage shortage = { .bytes = 1, .before_ms = INT64_MAX };
+    struct shortage shortage = { .bytes = 1, .before_ms = INT64_MAX };
     trim(1, 6);
     assert_false(hidden_hold(partition_at(&fx, 1), &UUID_ZERO));
     grant(1);
     assert_true(hidden_hold(partition_at(&fx, 1), &UUID_ZERO));
     run_ms(&fx, 1);
-    assert_false(hidden_make_room(&node->replicas, node->store, &shortage));
+    assert_false(hidden_make_room(&node->replicas.kept_logs.policy, node->store, &shortage));
     configure(INT64_C(2) * BATCH_BYTES);
     retain();
     grant(1);
@@ -279,13 +279,13 @@ static void steps_are_bounded_and_keep_their_times(void **state)
 {
     (void)state;
     struct image_hidden hidden = { .version = 1 };
-    hidden_raise(&hidden, 10, 100, 100);
-    hidden_raise(&hidden, 20, 199, 100);
-    hidden_raise(&hidden, 30, 50, 100); /* the clock has gone back */
+    hidden_raise(&hidden, 10, 100, 100, -1);
+    hidden_raise(&hidden, 20, 199, 100, -1);
+    hidden_raise(&hidden, 30, 50, 100, -1); /* the clock has gone back */
     assert_int_equal(hidden.n_steps, 1);
     assert_int_equal(hidden.since_ms[0], 199);
     for (int64_t i = 2; i < 20; i++) {
-        hidden_raise(&hidden, 100 * i, 100 * i, 100);
+        hidden_raise(&hidden, 100 * i, 100 * i, 100, -1);
     }
     assert_int_equal(hidden.n_steps, HIDDEN_STEPS_MAX);
     assert_int_equal(hidden_end(&hidden), 1900);
@@ -298,6 +298,28 @@ static void steps_are_bounded_and_keep_their_times(void **state)
     hidden_lower(&hidden, 5);
     assert_int_equal(hidden.n_steps, 0);
     assert_int_equal(hidden.released, 5);
+}
+
+/* A busy partition's newest records are fresh, and its older records keep their first time. */
+static void steps_keep_their_first_times(void **state)
+{
+    enum { SPAN_MS = 2500, FRESH_MS = 100, PERIOD_MS = 4 * SPAN_MS };
+    (void)state;
+    struct image_hidden hidden = { .version = 1 };
+    for (int64_t now_ms = 1; now_ms < INT64_C(3) * PERIOD_MS; now_ms++) {
+        hidden_raise(&hidden, now_ms, now_ms, SPAN_MS, FRESH_MS); /* one record each time */
+        if ((hidden.since_ms[0] / SPAN_MS + 1) * SPAN_MS + PERIOD_MS <= now_ms) {
+            hidden_release(&hidden, hidden.ends[0]);
+        }
+        assert_true(hidden_is_valid(&hidden));
+        for (int32_t i = 0; i < hidden.n_steps; i++) {
+            int64_t first_ms = (i > 0 ? hidden.ends[i - 1] : hidden.released) + 1;
+            assert_int_equal(hidden.since_ms[i] / SPAN_MS, hidden.ends[i] / SPAN_MS);
+            assert_true(hidden.ends[i] + FRESH_MS < now_ms ||
+                        hidden.since_ms[i] + hidden_fresh_age_ms(FRESH_MS) >= now_ms);
+            assert_true(hidden.since_ms[i] == first_ms || now_ms > PERIOD_MS);
+        }
+    }
 }
 
 #define WITH_RECORDS(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -316,6 +338,7 @@ int main(void)
         WITH_RECORDS(a_follower_releases_only_the_space_that_it_needs),
         WITH_RECORDS(held_records_do_not_give_up_their_space),
         cmocka_unit_test(steps_are_bounded_and_keep_their_times),
+        cmocka_unit_test(steps_keep_their_first_times),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -186,10 +186,8 @@ static void a_log_that_shares_nothing_with_an_unclean_leader_is_kept(void **stat
 static bool hold_protects_stray(struct uuid target)
 {
     struct replicas *r = &fx.nodes[2].replicas;
-    struct stray_hold holds[STRAY_HOLDS];
-    struct stray_dir dir = { .terms = { .kind = STRAY_KIND_SET_ASIDE, .delay_ms = -1 } };
-    kept_renew_hold(r, &dir, &target, holds);
-    dir.holds = holds;
+    const struct stray_dir dir = { .terms = { .kind = STRAY_KIND_SET_ASIDE, .delay_ms = -1 },
+                                   .hold = { target, kept_now_ms(r) } };
     return r->kept_logs.policy.is_held(&r->kept_logs.policy, &dir);
 }
 
@@ -209,7 +207,7 @@ static void a_stray_is_held_while_its_restore_may_be_unfinished(void **state)
     assert_false(hold_protects_stray(unknown));
     fx.nodes[2].replicas.lease_until_ns = 0; /* the metadata may be behind */
     assert_true(hold_protects_stray(unknown));
-    assert_true(hold_protects_stray(UUID_ZERO)); /* as if all other holds were in use */
+    assert_true(hold_protects_stray(UUID_ZERO)); /* the restore has no topic yet */
     replica_fixture_release(&fx);
 }
 

@@ -426,11 +426,11 @@ static int64_t never_ends_ms(struct grace_policy *policy, const struct stray_dir
 static void the_source_of_a_restore_is_not_trimmed(void **state)
 {
     struct fixture *fx = *state;
-    const struct stray_hold holds[STRAY_HOLDS] = { { .renewed_ms = 1 } };
+    const struct stray_hold hold = { .renewed_ms = 1 };
     set_aside_and_refill(fx, 100);
     expect_stray(fx, 0, 500);
     assert_int_equal(
-        stray_dir_hold(fx->store, fx->store->strays.known.items, holds, fixture_done, fx),
+        stray_dir_hold(fx->store, fx->store->strays.known.items, hold, fixture_done, fx),
         -EINPROGRESS);
     fixture_run_done(fx);
     log_set_high_watermark(fx->log, log_end(fx->log));
@@ -444,14 +444,14 @@ static void the_source_of_a_restore_is_not_trimmed(void **state)
 static void a_hold_waits_for_a_running_comparison(void **state)
 {
     struct fixture *fx = *state;
-    const struct stray_hold holds[STRAY_HOLDS] = { { .renewed_ms = 1 } };
+    const struct stray_hold hold = { .renewed_ms = 1 };
     set_aside_and_refill(fx, 100);
     expect_stray(fx, 0, 500);
     log_set_high_watermark(fx->log, log_end(fx->log));
     fx->store->strays.trims_at = 0;
     stray_trim_work(fx->store);
     assert_int_equal(
-        stray_dir_hold(fx->store, fx->store->strays.known.items, holds, fixture_done, fx), -EAGAIN);
+        stray_dir_hold(fx->store, fx->store->strays.known.items, hold, fixture_done, fx), -EAGAIN);
     fixture_close(fx);
 }
 

@@ -195,6 +195,7 @@ static void mirrored_take_report(const struct controller *c, const struct image_
     case MIRROR_EVENT_JOINED:
         if (waits && m->fork >= 0 && mirrored_can_elect(&topic->partitions[m->partition])) {
             mirrored_set_copying(m);
+            m->source_start = 0; /* of an earlier mirror */
         }
         break;
     case MIRROR_EVENT_FAILED:
@@ -229,6 +230,11 @@ static void mirrored_take_report(const struct controller *c, const struct image_
         break;
     case MIRROR_EVENT_REFILLED:
         m->is_refilling = false;
+        break;
+    case MIRROR_EVENT_STARTS:
+        if (image_level(c->image) >= LEVEL_OF_SOURCE_STARTS) {
+            m->source_start = max_i64(m->source_start, r->value);
+        }
         break;
     }
 }

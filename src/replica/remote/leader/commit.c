@@ -595,14 +595,14 @@ static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
     if (stored < visible && !remote_find_expired(rp, now_ms, &stored)) {
         return false;
     }
-    diag_info(rp->storage->replicas->diag, DIAG_STORE,
-              "segments deleted on disks and in the bucket: beyond retention.ms or "
-              "retention.bytes topic=%s "
-              "partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
-              rp->partition->topic->name, rp->partition->index, from, start - 1);
     if (!kept_expire_records(rp->partition, start, stored < visible)) {
         leader->wanted_start = start;
     }
+    diag_info(rp->storage->replicas->diag, DIAG_STORE,
+              "segments %s on disks and in the bucket: beyond retention.ms or retention.bytes "
+              "topic=%s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
+              hidden_describe_expiry(rp->partition), rp->partition->topic->name,
+              rp->partition->index, from, start - 1);
     return is_done;
 }
 

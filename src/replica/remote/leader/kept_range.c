@@ -29,7 +29,7 @@ bool kept_range_hold(struct partition *p)
 {
     struct remote_leader *leader = p->remote != NULL ? p->remote->leader : NULL;
     if (leader != NULL) {
-        int64_t lacking_ms = max_i64(STRAY_HOLD_MIN_MS - kept_range_ends_ms(p->replicas, 0), 0);
+        int64_t lacking_ms = max_i64(STRAY_HOLD_MS - kept_range_ends_ms(p->replicas, 0), 0);
         leader->held_ms = kept_now_ms(p->replicas) + lacking_ms;
         remote_wake(p->remote);
     }

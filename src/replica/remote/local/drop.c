@@ -1,7 +1,7 @@
 /* Local retention: a replica drops segments that the bucket has just shown (rule T3). */
 #include "replica/remote/internal.h"
 
-/* On a disk that is short of space, one segment goes each time. */
+/* On a disk that is short of space, one segment goes each time. Hidden segments go at once. */
 void drop_step(struct remote_partition *rp)
 {
     const struct tiering_config *config = &rp->partition->topic->config.tiering;
@@ -21,9 +21,10 @@ void drop_step(struct remote_partition *rp)
     }
     int64_t before = log_local_start(rp->log);
     if (log_expired_end(rp->log, &limits) <= before &&
-        store_is_short_of_space(log_store(rp->log))) {
+        (store_is_short_of_space(log_store(rp->log)) || log_hidden_size(rp->log) > 0)) {
         limits.bytes = 0;
-        limits.below = min_i64(limits.below, log_first_segment_end(rp->log));
+        limits.below =
+            min_i64(limits.below, max_i64(log_first_segment_end(rp->log), log_hidden_end(rp->log)));
     }
     int64_t expired = log_expired_end(rp->log, &limits);
     if (expired > before) {

@@ -4,6 +4,7 @@
 #include "settings.h"
 #include "tools/admin/requests.h"
 #include "tools/chronikctl/commands/storage/in_place.h"
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/shell/units.h"
 
 #include <chronik/meta/acl.h>
@@ -171,11 +172,8 @@ static const char *expiry_search_bucket(struct ctl *ctl, const struct topics *to
 static void expiry_note(struct ctl *ctl, const char *subject, const char *qualifier,
                         const struct expiry *expiry)
 {
-    struct buf size = { 0 };
-    units_put_bytes(expiry->n_bytes, &size);
-    ctl_note(ctl, "%s: the new retention deletes %s%" PRId64 " records (%.*s) at once.", subject,
-             qualifier, expiry->n_records, (int)size.len, (char *)size.data);
-    buf_release(&size);
+    ctl_note(ctl, "%s: the new retention deletes %s%" PRId64 " records (%s) at once.", subject,
+             qualifier, expiry->n_records, units_bytes(expiry->n_bytes, &ctl->admin.arena));
 }
 
 /* A retention is often lowered to free a full disk. */
@@ -246,9 +244,11 @@ void retention_plan(struct ctl *ctl, const struct topics *topics, int8_t source,
     if (all == NULL) {
         return;
     }
+    int64_t *removed = arena_alloc_array(&ctl->admin.arena, topics->n, sizeof *removed);
     expiry_measure(ctl, topics, all, false);
     for (size_t i = 0; i < topics->n; i++) {
         const char *qualifier = expiry_search_bucket(ctl, topics, i, &all[i]);
+        removed[i] = all[i].n_records > 0 ? all[i].n_bytes : -1;
         if (topics != &every && topics->n <= PLAN_TOPICS_NAMED) {
             expiry_note_no_effect(ctl, topics->items[i].name, &all[i]);
         }
@@ -267,7 +267,7 @@ void retention_plan(struct ctl *ctl, const struct topics *topics, int8_t source,
     }
     if (n_losing > 0) {
         in_place_note_undo(ctl, "set the retention back, and ",
-                           topics->n == 1 ? topics->items->name : NULL);
+                           kept_space_note_removal(ctl, topics, removed, false));
     }
     expiry_note_compaction(ctl, topics, all);
 }

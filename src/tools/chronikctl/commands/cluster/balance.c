@@ -5,6 +5,7 @@
 #include "tools/admin/cluster_view.h"
 #include "tools/admin/leader_ranks.h"
 #include "tools/shell/units.h"
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/chronikctl/commands/topics/reassign.h"
 
 enum { BALANCE_SHOWN = 10 }; /* moves, without --all */
@@ -208,6 +209,7 @@ void run_balance(struct ctl *ctl)
                        1 + ((size_t)moves.n_missing + moves.copies - 1) / moves.copies);
         }
     }
+    kept_space_note_moves(ctl, &view.topics, moves.items, moves.n);
     if (ctl_confirm(ctl, "change these %zu partitions, and copy %zu replicas (%.*s)", moves.n,
                     moves.copies, (int)size.len, (char *)size.data)) {
         ctl_flush(ctl);

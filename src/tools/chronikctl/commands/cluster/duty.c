@@ -1,6 +1,7 @@
 /* chronikctl cordon, drain, uncordon, node delete and voter. All but node delete set the node's
  * chronik.duty or chronik.voter with IncrementalAlterConfigs. The controller acts on the setting,
  * and refuses a change that could never complete. */
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/admin/cluster_view.h"
 #include "cluster.h"
 #include "tools/admin/requests.h"
@@ -52,6 +53,19 @@ static bool duty_set(struct ctl *ctl, const struct node_view *node, enum broker_
                     response->responses->error_message);
     }
     return response != NULL && ctl->shell.code == CTL_OK;
+}
+
+/* Names the hidden records that the successors of the nodes' replicas have to copy. */
+static void duty_note_hidden(struct ctl *ctl, const struct cluster_view *view,
+                             const struct node_view **nodes)
+{
+    kept_space_read(ctl, view);
+    for (size_t i = 0; nodes != NULL && i < ctl->args.n_names; i++) {
+        const char *hidden = kept_space_of_replicas(ctl, &view->topics, nodes[i]->id);
+        if (hidden != NULL) {
+            ctl_note(ctl, "node %d: %s", nodes[i]->id, hidden);
+        }
+    }
 }
 
 /* ---- what is asked of nodes -------------------------------------------------------------------*/
@@ -108,6 +122,9 @@ static void duty_ask(struct ctl *ctl, const struct duty_change *change)
         if (duty_set(ctl, nodes[i], change->setting, change->value)) {
             change->put(ctl, &view, nodes[i], change->value);
         }
+    }
+    if (text_starts_with(text_of(change->value), "draining")) {
+        duty_note_hidden(ctl, &view, nodes);
     }
     bool waits = args_has(&ctl->args, FLAG_WAIT) && !args_has(&ctl->args, FLAG_PLAN);
     if (waits && nodes != NULL && ctl->shell.code == CTL_OK) {
@@ -240,6 +257,7 @@ void run_node_delete(struct ctl *ctl)
     for (size_t i = 0; nodes != NULL && i < ctl->args.n_names; i++) {
         duty_put(ctl, &view, nodes[i], cluster_view_state(nodes[i]));
     }
+    duty_note_hidden(ctl, &view, nodes);
     if (nodes == NULL || !ctl_confirm(ctl, "remove these nodes for good")) {
         return;
     }

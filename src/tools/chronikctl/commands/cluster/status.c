@@ -8,6 +8,7 @@
 #include "page.h"
 #include "tools/admin/older_nodes.h"
 #include "tools/admin/polling.h"
+#include "tools/chronikctl/commands/storage/kept_space.h"
 
 #include <chronik/base/json.h>
 #include <errno.h>
@@ -29,6 +30,7 @@ static void status_run_checks(struct status *s)
 {
     status_check_nodes(s);
     status_check_reports(s);
+    s->kept_bytes = kept_space_read(s->ctl, &s->view).bytes;
     status_check_controller(s);
     status_check_voters(s);
     status_check_leaders(s);

@@ -11,6 +11,7 @@ enum { STATUS_NAMED_MAX = 5 }; /* partitions or warnings, before the others are 
 struct status {
     struct ctl *ctl;
     struct cluster_view view;
+    int64_t kept_bytes;  /* on all nodes */
     struct buf what;     /* of the current check */
     struct remedy *next; /* its pieces from status_advise() */
     size_t n_next;

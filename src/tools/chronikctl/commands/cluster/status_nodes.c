@@ -2,6 +2,8 @@
  * level. */
 #include "status.h"
 
+#include "tools/shell/units.h"
+
 #include <chronik/meta/acl.h>
 #include <chronik/meta/features.h>
 
@@ -254,6 +256,10 @@ void status_check_disks(struct status *s)
     } else if (refusing != NULL) {
         buf_printf(&s->what, "; node %d reserves the remaining space, and takes no records",
                    refusing->id);
+    }
+    if (s->what.len > 0 && s->kept_bytes > 0) {
+        buf_printf(&s->what, "; kept data takes another %s, which chronikctl kept drop frees",
+                   units_bytes(s->kept_bytes, &s->ctl->admin.arena));
     }
     if (s->what.len > 0) {
         bool is_bad = n_bad > 0 || fullest > DISK_FULL || refusing != NULL;

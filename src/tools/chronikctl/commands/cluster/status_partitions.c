@@ -2,6 +2,7 @@
 #include "status.h"
 
 #include "tools/admin/leader_ranks.h"
+#include "tools/chronikctl/commands/storage/kept_space.h"
 
 /* The partitions that a check names. It begins zeroed. */
 struct status_names {
@@ -226,6 +227,15 @@ static bool status_can_catch_up(const struct cluster_view *view, int32_t node)
     return false;
 }
 
+/* Hidden records prolong the `n` copies, although no size includes these records. */
+static void status_name_hidden(struct status *s, int64_t n)
+{
+    const char *hidden = n > 0 ? kept_space_of_replicas(s->ctl, &s->view.topics, -1) : NULL;
+    if (hidden != NULL) {
+        buf_printf(&s->what, "; %s", hidden);
+    }
+}
+
 void status_check_replicas(struct status *s)
 {
     int64_t n = 0;
@@ -275,6 +285,7 @@ void status_check_replicas(struct status *s)
         }
         buf_printf(&s->what, "; no other node can take them");
     }
+    status_name_hidden(s, n);
     status_put(s, HEALTH_UNDER_REPLICATED, n > 0, n);
 }
 
@@ -289,6 +300,7 @@ void status_check_moves(struct status *s)
     }
     buf_printf(&s->what, n > 0 ? "%lld partition%s: chronikctl partition list" : "no partition",
                (long long)n, n == 1 ? "" : "s");
+    status_name_hidden(s, n);
     status_put(s, HEALTH_REASSIGNING, n > 0, n);
 }
 

@@ -1,8 +1,10 @@
 /* chronikctl upgrade: the levels of chronik.version that the cluster could use, and the nodes that
  * prevent it. */
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/admin/cluster_view.h"
 #include "tools/chronikctl/ctl.h"
 #include "tools/admin/requests.h"
+#include "tools/shell/units.h"
 
 #include <chronik/meta/features.h>
 
@@ -69,6 +71,16 @@ void run_upgrade(struct ctl *ctl)
         struct buf blockers = { 0 };
         ready = upgrade_blockers(&view, level, ids, &blockers) == 0 ? level : ready;
         buf_release(&blockers);
+    }
+    bool adds_limit = view.level < LEVEL_OF_KEPT_LIMIT && highest >= LEVEL_OF_KEPT_LIMIT;
+    int64_t excess = adds_limit ? kept_space_read(ctl, &view).excess_bytes : 0;
+    if (excess > 0) {
+        ctl_note(ctl,
+                 "At level %d, the oldest %s of kept data give way: see chronikctl kept list. To "
+                 "prevent that, first run: %s",
+                 LEVEL_OF_KEPT_LIMIT, units_bytes(excess, &ctl->admin.arena),
+                 ctl_offer(ctl, "`chronikctl config alter chronik.kept.disk.limit=100 --yes`",
+                           .node = -1));
     }
     bool raises = args_has(&ctl->args, FLAG_YES) && ready > view.level;
     if (raises && !upgrade_raise(ctl, ready)) {

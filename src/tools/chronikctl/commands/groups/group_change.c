@@ -98,16 +98,38 @@ static bool group_has_target(const struct seek *seek, const struct topic *topic,
     return false;
 }
 
+/* Returns false unless the text is a list of offsets in existing partitions. */
+static bool group_add_targets_from_list(const struct topics *topics, const struct group *group,
+                                        const char *text, struct seek *seek)
+{
+    struct seek_list list = { .rest = text_of(text) };
+    while (seek_next_offset(&list)) {
+        const struct topic *topic = list.topic.len > 0 ? topics_find(topics, list.topic) : NULL;
+        if (topic == NULL || list.partition >= topic->metadata->n_partitions ||
+            group_has_target(seek, topic, list.partition)) {
+            return false;
+        }
+        const struct group_commit *commit = group_committed(group, list.topic, list.partition);
+        seek_add(seek, topic, list.partition, (struct seek_target){ SEEK_OFFSET, list.offset },
+                 commit != NULL ? commit->offset : -1);
+    }
+    return list.rest.data == NULL;
+}
+
 static bool group_add_targets_from_file(struct ctl *ctl, const struct topics *topics,
                                         const struct group *group, const char *path,
                                         struct seek *seek)
 {
     struct buf content = { 0 };
     int error = file_load(path, GROUP_FILE_MAX, &content);
+    if (error != 0 && group_add_targets_from_list(topics, group, path, seek)) {
+        buf_release(&content);
+        return true;
+    }
     if (error != 0) {
         ctl_fail(ctl, CTL_USAGE,
-                 "--to %s: neither earliest, latest, an offset, +N, -N or a time such as -1h, nor "
-                 "a readable file: %s",
+                 "--to %s: neither earliest, latest, an offset, +N, -N, a time such as -1h or "
+                 "offsets of existing partitions such as orders:0=12,1=7, nor a readable file: %s",
                  path, strerror(-error));
         buf_release(&content);
         return false;

@@ -258,6 +258,9 @@ void run_mirror_failover(struct ctl *ctl)
         if (progress.is_stale) {
             ctl_note(ctl, "%.*s is stale, and " MIRROR_STALE_TEXT, TEXT_ARG(view.topics[i].name));
         }
+        if (progress.is_partial) {
+            ctl_note(ctl, "warning: %.*s " MIRROR_PARTIAL_TEXT, TEXT_ARG(view.topics[i].name));
+        }
         if (progress.is_refilling) {
             ctl_note(ctl,
                      "warning: %.*s " MIRROR_REFILLING_TEXT ", so it may be empty or lack older "

@@ -30,8 +30,11 @@ struct text promote_doubt(const struct describe_mirrors_response_mirror *mirror,
             doubt = mirror->notes[i].text;
         }
     }
-    return admin_mirror_progress(topic).is_stale ? text_of("it is stale, and " MIRROR_STALE_TEXT)
-                                                 : doubt;
+    struct mirror_progress progress = admin_mirror_progress(topic);
+    if (progress.is_partial) {
+        return text_of("it " MIRROR_PARTIAL_TEXT ", and needs chronikctl mirror recopy");
+    }
+    return progress.is_stale ? text_of("it is stale, and " MIRROR_STALE_TEXT) : doubt;
 }
 
 /* Returns false after reporting what no waiting would mend. */

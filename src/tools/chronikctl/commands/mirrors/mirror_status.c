@@ -68,6 +68,10 @@ static enum problem advise_problem(const struct mirror_view *view,
         buf_printf(out, "it " MIRROR_BLOCKED_TEXT);
         return PROBLEM_MIRROR_BLOCKED;
     }
+    if (progress->is_partial) {
+        buf_printf(out, "it " MIRROR_PARTIAL_TEXT);
+        return PROBLEM_MIRROR_PARTIAL;
+    }
     if (progress->is_stale) {
         buf_printf(out, "it " MIRROR_STALE_TEXT);
         return PROBLEM_MIRROR_STALE;
@@ -157,7 +161,8 @@ bool mirror_put_topics(const struct mirror_view *view)
                     problem != PROBLEM_NONE ? text_of(problem_info(problem)->id) : TEXT_NULL);
         output_text(output, step.commands);
         is_well &= progress.fault == MIRROR_FAULT_NONE && progress.late == 0 &&
-                   !progress.is_rewound && !progress.is_stale && !progress.is_blocked;
+                   !progress.is_rewound && !progress.is_stale && !progress.is_partial &&
+                   !progress.is_blocked;
         if (progress.skipped > 0) {
             ctl_note(view->ctl, "%.*s: the source deleted %lld offsets before they were copied",
                      TEXT_ARG(topic->name), (long long)progress.skipped);

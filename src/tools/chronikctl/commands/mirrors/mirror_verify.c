@@ -228,6 +228,8 @@ static bool verify_partition(struct verification *v,
     int fault = (int)max_i64(topic->fault, topic->partitions[index].fault);
     if (finding.data == NULL && topic->partitions[index].is_stale) {
         finding = text_of("it is stale, and " MIRROR_STALE_TEXT);
+    } else if (finding.data == NULL && topic->partitions[index].is_partial) {
+        finding = text_of("it " MIRROR_PARTIAL_TEXT ", and needs chronikctl mirror recopy");
     } else if (finding.data == NULL && fault != MIRROR_FAULT_NONE && mirrored_end < 0) {
         finding = text_of(mirror_fault_text(fault));
     }

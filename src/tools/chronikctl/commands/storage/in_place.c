@@ -7,6 +7,7 @@
 #include "in_place.h"
 
 #include "tools/admin/polling.h"
+#include "tools/admin/seek.h"
 
 #include <inttypes.h>
 
@@ -96,13 +97,12 @@ static void in_place_take_spans(struct in_place *undo, int32_t node,
     for (int32_t i = 0; i < page->n_spans; i++) {
         const struct describe_strays_response_span *span = &page->spans[i];
         if (span->partition >= 0 && span->partition < undo->n_partitions) {
-            undo->partitions[span->partition] = (struct in_place_partition){
-                .stage = IN_PLACE_PLANNED,
-                .leader = node,
-                .restorable = span->restorable,
-                .start = span->start,
-                .end = span->end,
-            };
+            struct in_place_partition *p = &undo->partitions[span->partition];
+            p->stage = IN_PLACE_PLANNED;
+            p->leader = node;
+            p->restorable = span->restorable;
+            p->start = min_i64(max_i64(span->start, p->wanted_start), span->end);
+            p->end = span->end;
         }
     }
 }
@@ -328,8 +328,9 @@ static bool in_place_run(struct in_place *undo)
         in_place_show(undo);
     }
     for (int32_t i = 0; i < undo->n_partitions; i++) {
-        n_staying += undo->partitions[i].restorable < undo->partitions[i].start;
-        n_gone += undo->partitions[i].restorable > 0;
+        const struct in_place_partition *p = &undo->partitions[i];
+        n_staying += max_i64(p->restorable, p->wanted_start) < p->start;
+        n_gone += p->restorable > p->wanted_start;
     }
     in_place_put_partitions(undo);
     if (n_returning == 0 && n_staying > 0) {
@@ -350,8 +351,7 @@ static bool in_place_run(struct in_place *undo)
     return n_returning > 0 || n_staying > 0 || !in_place_is_planned(undo);
 }
 
-/* Begins a call whose response has `hides_records`, and no topics. */
-static struct client_call *in_place_ask_level(struct ctl *ctl)
+struct client_call *in_place_ask_level(struct ctl *ctl)
 {
     const struct describe_strays_request request = {
         .after = text_of(""), .directory = INT32_MAX, .lists_topics = true, .is_confined = true
@@ -359,15 +359,36 @@ static struct client_call *in_place_ask_level(struct ctl *ctl)
     return admin_begin(&ctl->admin, &wire_describe_strays, 0, CLIENT_ANY, &request);
 }
 
-void in_place_note_undo(struct ctl *ctl, const char *first_step, const char *topic)
+void in_place_note_undo(struct ctl *ctl, const char *first_step, struct remedy undo)
 {
-    const struct describe_strays_response *page = admin_try(&ctl->admin, in_place_ask_level(ctl));
-    if (page != NULL && page->hides_records) {
+    if (undo.text.len > 0) {
         ctl_note(ctl, "To undo this while chronikctl kept list shows the records, %srun: %s",
-                 first_step,
-                 ctl_offer(ctl, "`chronikctl kept restore {topics} --in-place`",
-                           .topic = text_of(topic)));
+                 first_step, admin_offer(&ctl->admin, undo).data);
     }
+}
+
+/* Returns false after reporting that --start has no offsets of these topics' partitions. */
+static bool in_place_read_starts(struct ctl *ctl, const struct topics *topics,
+                                 struct in_place *undos)
+{
+    const char *starts = args_value(&ctl->args, FLAG_START);
+    struct seek_list list = { .rest = text_of(starts),
+                              .topic = text_of(topics->n == 1 ? topics->items->name : "") };
+    bool is_valid = true;
+    while (is_valid && seek_next_offset(&list)) {
+        const struct topic *topic = topics_find(topics, list.topic);
+        is_valid = topic != NULL && list.partition < topic->metadata->n_partitions;
+        if (is_valid) {
+            undos[topic - topics->items].partitions[list.partition].wanted_start = list.offset;
+        }
+    }
+    if (!is_valid || list.rest.data != NULL) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "--start %s: expected offsets in the partitions of the named topics, such as "
+                 "orders:0=12,1=7",
+                 starts);
+    }
+    return ctl->shell.code == CTL_OK;
 }
 
 /* Returns false after reporting that the cluster or the user's ACLs do not allow the undo. */
@@ -400,7 +421,8 @@ void in_place_restore(struct ctl *ctl)
     struct topics topics;
     if (args_has(args, FLAG_AS) || args_has(args, FLAG_REPLACE) || args_has(args, FLAG_REPLICAS) ||
         args_has(args, FLAG_PARTITIONS) || args_has(args, FLAG_FORCE)) {
-        ctl_fail(ctl, CTL_USAGE, "--in-place creates no topic, and goes only with --plan");
+        ctl_fail(ctl, CTL_USAGE,
+                 "--in-place creates no topic, and goes only with --start and --plan");
         return;
     }
     if ((!args_has(args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
@@ -411,21 +433,25 @@ void in_place_restore(struct ctl *ctl)
     struct in_place *undos = ctl_items(ctl, topics.n, in_place);
     size_t n_idle = 0;
     for (size_t i = 0; i < topics.n; i++) {
+        int32_t n = topics.items[i].metadata->n_partitions;
+        undos[i] = (struct in_place){ .ctl = ctl,
+                                      .topic = &topics.items[i],
+                                      .partitions = ctl_items(ctl, n, in_place_partition),
+                                      .n_partitions = n };
+    }
+    if (!in_place_read_starts(ctl, &topics, undos)) {
+        return;
+    }
+    for (size_t i = 0; i < topics.n; i++) {
         const struct topic *topic = &topics.items[i];
-        undos[i] = (struct in_place){
-            .ctl = ctl,
-            .topic = topic,
-            .cluster = i > 0 ? undos[i - 1].cluster : topics.metadata,
-            .partitions = ctl_items(ctl, topic->metadata->n_partitions, in_place_partition),
-            .n_partitions = topic->metadata->n_partitions,
-        };
+        undos[i].cluster = i > 0 ? undos[i - 1].cluster : topics.metadata;
         /* A pattern may also match topics that need no undo. */
         if (!in_place_run(&undos[i]) &&
             (++n_idle == topics.n || !names_have_pattern(ctl_names(ctl)))) {
             ctl_fail(ctl, CTL_FAILED,
-                     "%s has no hidden records. If chronikctl kept list shows records that format "
-                     "level 15 has kept, copy them to a new topic: %s",
-                     topic->name,
+                     "%s has no hidden records%s. If chronikctl kept list shows records that "
+                     "format level 15 has kept, copy them to a new topic: %s",
+                     topic->name, args_has(args, FLAG_START) ? " from these offsets on" : "",
                      ctl_offer(ctl, "`chronikctl kept restore {topics}`",
                                .topic = text_of(topic->name)));
         }

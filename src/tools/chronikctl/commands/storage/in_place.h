@@ -19,6 +19,7 @@ struct in_place_partition {
     enum in_place_stage stage;
     int32_t leader;
     int64_t restorable, start, end;
+    int64_t wanted_start; /* of --start */
 };
 
 struct in_place {
@@ -35,9 +36,11 @@ struct in_place {
 /* Runs the command for the topics of the command line. */
 void in_place_restore(struct ctl *ctl);
 
-/* Names the command that undoes a change, if the cluster hides records. `first_step` is empty, or
- * ends in "and ". `topic` is NULL for several topics. */
-void in_place_note_undo(struct ctl *ctl, const char *first_step, const char *topic);
+/* Begins a call whose response tells what the format level keeps, and has no topics. */
+struct client_call *in_place_ask_level(struct ctl *ctl);
+
+/* Names the command, unless it is empty. `first_step` is empty, or ends in "and ". */
+void in_place_note_undo(struct ctl *ctl, const char *first_step, struct remedy undo);
 
 /* Reads a listing of the topic from all running nodes at once. Only a failure that a further
  * attempt cannot cure is reported. */

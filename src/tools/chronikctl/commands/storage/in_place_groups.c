@@ -1,11 +1,11 @@
 /* The groups in the plan and the result of chronikctl kept restore --in-place (in_place.h).
  *
- * A coordinator knows the hidden offsets that a group's commits have passed. It does not know
- * whether a running consumer has reset its position without a commit, or how the start offset of a
- * share group has passed them. Such groups "may have skipped" the records. */
+ * A coordinator knows only the hidden offsets that a group's commits have passed. Commits lag behind
+ * reads, so the group may have read those records before they were hidden. */
 #include "in_place.h"
 
 #include "tools/admin/groups.h"
+#include "tools/admin/seek.h"
 
 #include <inttypes.h>
 
@@ -74,23 +74,50 @@ void in_place_read_share_groups(struct in_place *undo)
 
 struct reader_table {
     struct in_place *undo;
-    const struct describe_strays_response_reader *reader;
     size_t n_rows, n_remedies;
 };
 
-/* Returns the command that sets the group's offset in the partition. */
-static struct remedy in_place_remedy(const struct reader_table *table, int64_t offset)
+/* The offsets [start, end) that a group has not read, as far as its commits show. */
+struct reader_gap {
+    int64_t start, end;
+    const char *state;
+    bool needs_seek; /* to `start` */
+};
+
+/* Sets the part that is gone, and the part that returns. */
+static void in_place_find_gaps(const struct in_place *undo,
+                               const struct describe_strays_response_reader *reader,
+                               struct reader_gap ret_gaps[2])
 {
-    struct arena *arena = &table->undo->ctl->admin.arena;
-    struct text partition =
-        arena_printf(arena, "%s:%d", table->undo->topic->name, table->reader->partition);
-    return REMEDY("`chronikctl group seek {value} --topic {path} --to {end} --yes`", arena,
-                  .value = table->reader->group, .path = partition, .end = offset);
+    int32_t index = reader->partition;
+    ret_gaps[0] = ret_gaps[1] = (struct reader_gap){ 0 };
+    if (index < 0 || index >= undo->n_partitions ||
+        undo->partitions[index].stage == IN_PLACE_UNKNOWN) {
+        return;
+    }
+    const struct in_place_partition *p = &undo->partitions[index];
+    bool is_known = reader->skipped_end > 0 && reader->skipped_start >= 0;
+    int64_t first = is_known ? reader->skipped_start : reader->offset;
+    int64_t end = reader->offset < p->end ? p->end : min_i64(reader->skipped_end, p->end);
+    ret_gaps[0] = (struct reader_gap){ first, min_i64(end, p->restorable), "has lost", false };
+    if (reader->is_untracked) {
+        first = 0;
+        end = p->end;
+    } else if (reader->skipped_end <= p->start) {
+        first = reader->offset; /* none of the skipped records returns */
+    } else if (!is_known) {
+        first = 0;
+    }
+    first = max_i64(first, p->start);
+    bool has_passed = reader->is_active || first < min_i64(reader->offset, end);
+    bool may_pass = reader->offset < p->start; /* by auto.offset.reset */
+    const char *state = has_passed ? "may have skipped" : may_pass ? "may skip" : "continues";
+    ret_gaps[1] = (struct reader_gap){ first, end, state, first < end && (has_passed || may_pass) };
 }
 
-/* `seek_to` is negative if the group needs no remedy. */
-static void in_place_put_group(struct reader_table *table, int64_t start, int64_t end,
-                               const char *state, int64_t seek_to)
+/* Adds the rows of one group. The first row that needs a remedy has the remedy for all rows. */
+static void in_place_put_group(struct reader_table *table,
+                               const struct describe_strays_response_reader *readers, size_t n)
 {
     static const struct column COLUMNS[] = {
         { "group", "", COLUMN_KIND_TEXT, false },
@@ -103,56 +130,41 @@ static void in_place_put_group(struct reader_table *table, int64_t start, int64_
         { "commands", "", COLUMN_KIND_LINES, true },
         { NULL, NULL, 0, false },
     };
-    struct output *output = &table->undo->ctl->output;
-    if (start >= end) {
-        return;
+    struct ctl *ctl = table->undo->ctl;
+    const char *topic = table->undo->topic->name;
+    struct reader_gap *gaps = ctl_items(ctl, 2 * n, reader_gap);
+    struct buf offsets = { 0 };
+    for (size_t i = 0; i < n; i++) {
+        in_place_find_gaps(table->undo, &readers[i], &gaps[2 * i]);
+        if (gaps[2 * i + 1].needs_seek) {
+            seek_put_offset(&offsets, offsets.len > 0 ? NULL : topic, readers[i].partition,
+                            gaps[2 * i + 1].start);
+        }
     }
-    if (table->n_rows++ == 0) {
-        output_change(output, COLUMNS);
-        output->width = 0; /* a remedy has to stay whole */
-    }
-    table->n_remedies += seek_to >= 0;
-    output_text(output, table->reader->group);
-    output_text(output, text_of(table->undo->topic->name));
-    output_number(output, table->reader->partition);
-    output_number(output, start);
-    output_number(output, end);
-    output_text(output, text_of(state));
-    struct remedy remedy =
-        seek_to >= 0 ? in_place_remedy(table, seek_to) : (struct remedy){ .text = TEXT_NULL };
-    output_text(output, remedy.text);
-    output_text(output, remedy.commands);
-}
-
-static void in_place_put_reader(struct reader_table *table, const struct in_place_partition *p)
-{
-    const struct describe_strays_response_reader *reader = table->reader;
-    bool is_known = reader->skipped_end > 0 && reader->skipped_start >= 0;
-
-    /* The group has not read the offsets [first, end), as far as its commits show. */
-    int64_t first = is_known ? reader->skipped_start : reader->offset;
-    int64_t end = reader->offset < p->end ? p->end : min_i64(reader->skipped_end, p->end);
-    in_place_put_group(table, first, min_i64(end, p->restorable), "has lost", -1);
-
-    if (reader->is_untracked) {
-        first = 0;
-        end = p->end;
-    } else if (reader->skipped_end <= p->start) {
-        first = reader->offset; /* none of the skipped records returns */
-    } else if (!is_known) {
-        first = 0;
-    }
-    first = max_i64(first, p->start);
-    if (first < min_i64(reader->offset, end)) {
-        bool is_certain = is_known && reader->skipped_end >= p->end;
-        in_place_put_group(table, first, end, is_certain ? "has skipped" : "may have skipped",
-                           first);
-    } else if (reader->is_active || reader->offset < p->start) {
-        /* Below the new visible start, auto.offset.reset could still skip the records. */
-        in_place_put_group(table, first, end, reader->is_active ? "may have skipped" : "may skip",
-                           first);
-    } else {
-        in_place_put_group(table, first, end, "continues", -1);
+    for (size_t i = 0; i < 2 * n; i++) {
+        struct remedy remedy = { .text = TEXT_NULL };
+        if (gaps[i].start >= gaps[i].end) {
+            continue;
+        }
+        if (table->n_rows++ == 0) {
+            output_change(&ctl->output, COLUMNS);
+            ctl->output.width = 0; /* a remedy has to stay whole */
+        }
+        if (gaps[i].needs_seek && offsets.len > 0) {
+            remedy = REMEDY("`chronikctl group seek {value} --to {path} --yes`", &ctl->admin.arena,
+                            .value = readers->group,
+                            .path = text_part((char *)offsets.data, offsets.len));
+            table->n_remedies++;
+            buf_release(&offsets);
+        }
+        output_text(&ctl->output, readers->group);
+        output_text(&ctl->output, text_of(topic));
+        output_number(&ctl->output, readers[i / 2].partition);
+        output_number(&ctl->output, gaps[i].start);
+        output_number(&ctl->output, gaps[i].end);
+        output_text(&ctl->output, text_of(gaps[i].state));
+        output_text(&ctl->output, remedy.text);
+        output_text(&ctl->output, remedy.commands);
     }
 }
 
@@ -174,13 +186,11 @@ void in_place_put_groups(struct in_place *undos, size_t n)
         if (n_readers > 0) {
             qsort(readers, n_readers, sizeof *readers, in_place_compare_readers);
         }
-        for (size_t i = 0; i < n_readers; i++) {
-            int32_t index = readers[i].partition;
-            table.reader = &readers[i];
-            if (index >= 0 && index < undo->n_partitions &&
-                undo->partitions[index].stage != IN_PLACE_UNKNOWN) {
-                in_place_put_reader(&table, &undo->partitions[index]);
+        for (size_t first = 0, end = 0; first < n_readers; first = end) {
+            while (end < n_readers && text_equal(readers[end].group, readers[first].group)) {
+                end++;
             }
+            in_place_put_group(&table, &readers[first], end - first);
         }
         if (undo->n_shards_read < undo->n_shards) {
             ctl_note(ctl,

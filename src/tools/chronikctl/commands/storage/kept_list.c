@@ -88,7 +88,24 @@ static void kept_describe_hold(struct ctl *ctl, const struct kept_item *item,
     }
 }
 
-static void kept_put_item(struct ctl *ctl, const struct kept_item *item)
+/* A node that has reached its limit does not keep the data for the whole grace period. */
+static void kept_limit_time(const struct stray_rows *all, const struct kept_item *item,
+                            struct kept_line *line)
+{
+    for (const struct stray_node *node = all->nodes; node < all->nodes + all->n_nodes; node++) {
+        for (size_t i = 0; node->lasts_ms >= 0 && i < item->n_rows; i++) {
+            const struct stray_row *row = &item->rows[i];
+            if (row->node == node->id ||
+                ids_have(row->log.replicas, row->log.n_replicas, node->id)) {
+                line->left_ms =
+                    min_i64(line->left_ms, max_i64(node->lasts_ms - max_i64(line->age_ms, 0), 0));
+            }
+        }
+    }
+}
+
+static void kept_put_item(struct ctl *ctl, const struct kept_list *list,
+                          const struct kept_item *item)
 {
     const struct describe_strays_response_topic *deleted = item->deleted;
     struct kept_line line = KEPT_BLANK_LINE;
@@ -134,6 +151,7 @@ static void kept_put_item(struct ctl *ctl, const struct kept_item *item)
         }
     }
     kept_describe_hold(ctl, item, &line);
+    kept_limit_time(&list->rows, item, &line);
     kept_put_line(&ctl->output, &line);
 }
 
@@ -142,7 +160,7 @@ size_t kept_put_chosen(struct ctl *ctl, const struct kept_list *list)
     size_t n = list->objects_are_chosen;
     for (size_t i = 0; i < list->n; i++) {
         if (list->items[i].is_chosen) {
-            kept_put_item(ctl, &list->items[i]);
+            kept_put_item(ctl, list, &list->items[i]);
             n++;
         }
     }

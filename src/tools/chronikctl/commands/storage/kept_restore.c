@@ -216,6 +216,10 @@ void run_kept_restore(struct ctl *ctl)
         in_place_restore(ctl);
         return;
     }
+    if (args_has(&ctl->args, FLAG_START)) {
+        ctl_fail(ctl, CTL_USAGE, "--start needs --in-place");
+        return;
+    }
     if ((!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
         !kept_read_current(ctl, &list) || !kept_choose_named(ctl, &list, RANK_UNIQUE) ||
         !kept_choice_is_clear(ctl, &list) || !kept_offsets_are_clear(ctl, &list)) {

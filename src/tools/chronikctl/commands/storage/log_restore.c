@@ -8,6 +8,15 @@ static bool log_restore_copy(struct log_restore *r, struct log_source *source,
     const struct stray_row *row = source->row;
     bool forces = args_has(&r->ctl->args, FLAG_FORCE);
     int16_t error = log_restore_walk(r, source, request);
+    if (error == KAFKA_CORRUPT_MESSAGE && !forces && r->gap_end > 0 &&
+        r->gap_end <= row->log.start) {
+        r->has_lost_source = true;
+        ctl_fail(r->ctl, CTL_FAILED,
+                 "these records have expired, were dropped, or have given up their space. --force "
+                 "finishes %.*s without them; or delete that topic, which frees its space",
+                 TEXT_ARG(r->name));
+        return false;
+    }
     if (error == KAFKA_CORRUPT_MESSAGE) {
         r->is_damaged = true;
         ctl_note(r->ctl,
@@ -137,9 +146,9 @@ bool log_restore_run(struct log_restore *restore)
         is_ok = first->row != NULL ? log_restore_merge(restore, first, restore->sources + end)
                                    : !restore->exists || log_restore_conclude(restore, first);
     }
-    if (!is_ok) {
+    if (!is_ok && !restore->has_lost_source) {
         log_restore_advise(restore);
-    } else if (restore->is_damaged) {
+    } else if (is_ok && restore->is_damaged) {
         log_restore_renew_holds(restore);
     }
     return is_ok && restore->finish(restore) && log_restore_open(restore);

@@ -66,6 +66,7 @@ struct log_restore {
     bool is_short;    /* a disk of `short_node` has stopped the copy */
     int32_t short_node;
     bool has_lost_contact; /* the last step got no response */
+    bool has_lost_source;  /* which an interrupted run had begun to copy */
 };
 
 /* The topic that a restore needs. */
@@ -83,7 +84,6 @@ struct log_layout {
 enum log_creation {
     LOG_CREATION_DONE,
     LOG_CREATION_NAME_TAKEN,
-    LOG_CREATION_NO_ROOM, /* on the nodes, or under a topic policy */
     LOG_CREATION_FAILED,
 };
 

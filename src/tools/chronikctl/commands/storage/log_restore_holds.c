@@ -1,7 +1,7 @@
 /* The holds that keep the sources of a restore from expiring or giving up their space. */
 #include "log_restore_parts.h"
 
-enum { LOG_RESTORE_RENEWAL_MS = STRAY_HOLD_MIN_MS / 6 };
+enum { LOG_RESTORE_RENEWAL_MS = STRAY_HOLD_MS / 6 };
 
 /* Returns the error of STRAY_HOLD or STRAY_RESERVE. A log that was found on a disk is never
  * removed, and needs no hold. */

@@ -206,14 +206,8 @@ static enum log_creation log_restore_judge(const struct log_restore *r,
         return made != NULL ? LOG_CREATION_DONE : LOG_CREATION_FAILED;
     }
     ctl_refused(r->ctl, "topic", made->name, made->error, made->error_message);
-    switch (made->error) {
-    case KAFKA_TOPIC_ALREADY_EXISTS:
-        return LOG_CREATION_NAME_TAKEN;
-    case KAFKA_POLICY_VIOLATION:
-        return LOG_CREATION_NO_ROOM;
-    default:
-        return LOG_CREATION_FAILED;
-    }
+    return made->error == KAFKA_TOPIC_ALREADY_EXISTS ? LOG_CREATION_NAME_TAKEN
+                                                     : LOG_CREATION_FAILED;
 }
 
 enum log_creation log_restore_create(struct log_restore *restore, const struct log_layout *layout)
@@ -230,7 +224,7 @@ enum log_creation log_restore_create(struct log_restore *restore, const struct l
     }
     struct create_topics_request_assignment *all = log_restore_assign(restore, layout, replication);
     if (all == NULL) {
-        return LOG_CREATION_NO_ROOM;
+        return LOG_CREATION_FAILED;
     }
     struct polling polling = polling_begin(&restore->ctl->admin, LOG_RESTORE_DISPLACEMENT);
     do {

@@ -176,11 +176,7 @@ static bool restoration_create(struct restoration *r)
     for (layout.held.n = 0; layout.held.n < r->to.n_sources; layout.held.n++) {
         layout.held.items[layout.held.n] = *r->to.sources[layout.held.n].row;
     }
-    enum log_creation result = log_restore_create(&r->to, &layout);
-    if (result == LOG_CREATION_NO_ROOM) {
-        restoration_offer_in_place(r);
-    }
-    return result == LOG_CREATION_DONE;
+    return log_restore_create(&r->to, &layout) == LOG_CREATION_DONE;
 }
 
 /* Opening the topic ends the holds, so the logs are compared first. A source that differs stays,
@@ -364,6 +360,7 @@ static bool restoration_run(struct restoration *r)
         !restoration_require(r)) {
         return false;
     }
+    restoration_offer_in_place(r);
     restoration_list_sources(r);
     if ((!r->to.exists && !restoration_create(r)) || !log_restore_run(&r->to)) {
         return false;

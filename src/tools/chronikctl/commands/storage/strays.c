@@ -86,6 +86,7 @@ static bool stray_rows_of_node(struct ctl *ctl, struct stray_node *node,
     struct describe_strays_request request = { .after = text_of(""),
                                                .rescans = true,
                                                .topic_id = *topic_id };
+    node->lasts_ms = -1;
     for (int32_t begun = -1; request.directory >= 0;) {
         bool is_first = request.directory != begun;
         begun = request.directory;
@@ -104,6 +105,7 @@ static bool stray_rows_of_node(struct ctl *ctl, struct stray_node *node,
             node->is_scanning |= !page->is_settled;
             node->room += page->room;
             node->margin += page->margin;
+            node->lasts_ms = (int64_t)min_u64((uint64_t)node->lasts_ms, (uint64_t)page->lasts_ms);
         }
         request.directory = page->directory;
         request.after = page->after;

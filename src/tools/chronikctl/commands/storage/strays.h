@@ -15,6 +15,7 @@ struct stray_node {
     bool is_scanning; /* its list may lack recent logs */
     int64_t room;     /* bytes, if all grace periods end; negative: the node is too old to tell */
     int64_t margin;   /* with less room, the node removes kept logs early */
+    int64_t lasts_ms; /* for which its disks let kept data stay; -1: for the grace period */
 };
 
 struct stray_row {

@@ -1,4 +1,5 @@
 /* chronikctl partition: unhealthy partitions, reassignments and leader elections. */
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/admin/moves.h"
 #include "tools/admin/cluster_view.h"
 #include "tools/admin/leader_ranks.h"
@@ -183,6 +184,7 @@ void run_partition_move(struct ctl *ctl)
         return;
     }
     moves_put(ctl, moves, n);
+    kept_space_note_moves(ctl, &topics, moves, n);
     if (!ctl_confirm(ctl, args_has(&ctl->args, FLAG_CANCEL) ? "cancel these reassignments"
                                                             : "reassign these partitions")) {
         return;

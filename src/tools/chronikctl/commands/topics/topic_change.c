@@ -1,5 +1,6 @@
 /* chronikctl topic create, undelete, grow and delete. Each shows its plan, has the cluster
  * validate it, and asks for confirmation before an irreversible change. */
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/admin/topics.h"
 #include "tools/shell/units.h"
 #include "tools/chronikctl/commands/storage/kept.h"
@@ -184,9 +185,15 @@ void run_topic_delete(struct ctl *ctl)
         return;
     }
     topics_measure(&ctl->admin, &topics);
-    for (size_t i = 0; i < topics.n && !ctl_is_confirmed(ctl); i++) {
-        topic_put_deleted(ctl, &topics.items[i]);
+    int64_t *sizes = arena_alloc_array(&ctl->admin.arena, topics.n, sizeof *sizes);
+    for (size_t i = 0; i < topics.n; i++) {
+        sizes[i] =
+            topic_records(&topics.items[i]) != 0 ? max_i64(topic_size(&topics.items[i]), 0) : -1;
+        if (!ctl_is_confirmed(ctl)) {
+            topic_put_deleted(ctl, &topics.items[i]);
+        }
     }
+    kept_space_note_removal(ctl, &topics, sizes, true);
     warn_of_internal_topics(ctl, &topics, "deleting it");
     if (ctl_confirm(ctl, "delete these topics with all their records")) {
         topic_delete(ctl, &topics);

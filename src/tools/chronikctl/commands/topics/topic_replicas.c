@@ -2,6 +2,7 @@
  *
  * The replicas that stay do not move, and the leader's is always one of them. Nothing begins unless
  * all partitions can be changed. The command can be repeated while its reassignments run. */
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/admin/cluster_view.h"
 #include "tools/admin/leader_ranks.h"
 #include "tools/admin/moves.h"
@@ -229,6 +230,7 @@ void topic_alter_replicas(struct ctl *ctl)
         return;
     }
     moves_put(ctl, r.moves, r.n_moves);
+    kept_space_note_moves(ctl, &r.view.topics, r.moves, r.n_moves);
     if (ctl_confirm(ctl, "reassign these partitions")) {
         ctl_flush(ctl);
         moves_run(ctl, r.moves, r.n_moves, &pace);

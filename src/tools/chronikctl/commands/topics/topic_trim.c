@@ -1,6 +1,7 @@
 /* chronikctl topic trim: records go before their time. */
 #include "tools/chronikctl/commands/records/flags.h"
 #include "tools/chronikctl/commands/storage/in_place.h"
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/admin/seek.h"
 #include "tools/chronikctl/cli/position.h"
 #include "tools/admin/requests.h"
@@ -187,15 +188,19 @@ void run_topic_trim(struct ctl *ctl)
         }
     }
     seek_resolve(&ctl->admin, &topics, &seek);
-    bool removes = false;
-    for (size_t i = 0; i < seek.n; i++) {
-        seek.items[i].now = seek.items[i].topic->stats[seek.items[i].partition].start;
-        removes |= seek.items[i].then > seek.items[i].now;
-    }
     const int64_t *freed = trim_measure(ctl, &topics, &seek);
+    int64_t *removed = arena_alloc_array(&ctl->admin.arena, topics.n + 1, sizeof *removed);
+    memset(removed, -1, topics.n * sizeof *removed);
+    for (size_t i = 0; i < seek.n; i++) {
+        struct seek_item *item = &seek.items[i];
+        int64_t *bytes = &removed[item->topic - topics.items];
+        item->now = item->topic->stats[item->partition].start;
+        *bytes = item->then > item->now ? max_i64(*bytes, 0) + max_i64(freed[i], 0) : *bytes;
+    }
     if (!ctl_is_confirmed(ctl)) {
         trim_put(ctl, &seek, freed, false);
     }
+    const struct remedy undo = kept_space_note_removal(ctl, &topics, removed, false);
     if (seek.n > 0 && ctl_confirm(ctl, "delete these records")) {
         for (int32_t i = 0; i < topics.metadata->n_brokers; i++) {
             trim_send(ctl, &topics, &seek, topics.metadata->brokers[i].node_id);
@@ -203,8 +208,8 @@ void run_topic_trim(struct ctl *ctl)
         if (ctl_is_confirmed(ctl)) {
             trim_put(ctl, &seek, freed, true);
         }
-        if (removes && ctl->shell.code == CTL_OK) {
-            in_place_note_undo(ctl, "", topics.n == 1 ? topics.items->name : NULL);
+        if (ctl->shell.code == CTL_OK) {
+            in_place_note_undo(ctl, "", undo);
         }
     }
 }
