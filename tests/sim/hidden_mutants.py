@@ -39,6 +39,18 @@ MUTANTS = {
         "FREEING_S = 0",
         "scripted", "a_full_leader_frees_hidden_records",
     ),
+    "hidden-step-takes-the-latest-time (H4)": (
+        "src/meta/hidden.c",
+        "joins && fresh_ms >= 0 ? last_ms : now_ms",
+        "now_ms",
+        "replica/hidden_test", "steps_keep_their_first_times",
+    ),
+    "hidden-plan-precedes-the-metadata (H7)": (
+        "src/api/handlers/hidden_records.c",
+        "wait->end = error == KAFKA_NONE ? quorum->committed : INT64_MAX;",
+        "wait->end = 0, (void)error, (void)quorum;",
+        "scripted", "a_plan_awaits_the_corrected_retention",
+    ),
     "hidden-records-count-for-retention (H5)": (
         "src/storage/truncate/retention.c",
         ".from = start,",
