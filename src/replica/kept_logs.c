@@ -81,6 +81,14 @@ int64_t kept_topic_ends_ms(struct replicas *r, const struct image_topic *deleted
                                kept_own_delay_ms(deleted));
 }
 
+static bool kept_policy_is_spared(struct grace_policy *policy, const struct stray_dir *dir)
+{
+    const struct image *image =
+        meta_image(container_of(policy, struct replicas, kept_logs.policy)->meta);
+    const struct image_topic *deleted = image_kept_topic(image, &dir->topic_id);
+    return deleted != NULL && image_kept_awaits_refill(image, deleted);
+}
+
 static bool kept_policy_applies(struct grace_policy *policy, const struct log *log,
                                 struct stray_terms *terms)
 {
@@ -332,6 +340,7 @@ void kept_logs_init(struct replicas *r)
     r->kept_logs.policy = (struct grace_policy){ .limit_percent = 100,
                                                  .applies = kept_policy_applies,
                                                  .ends_ms = kept_policy_ends_ms,
+                                                 .is_spared = kept_policy_is_spared,
                                                  .is_held = kept_policy_is_held,
                                                  .expires = kept_policy_expires,
                                                  .makes_room = hidden_make_room,

@@ -34,6 +34,9 @@ struct grace_policy {
     /* Returns the wall clock time at which the directory is due, or one of the values above. */
     int64_t (*ends_ms)(struct grace_policy *policy, const struct stray_dir *dir);
 
+    /* Returns true if the directory does not give way for the limit. Needed with `has_limit`. */
+    bool (*is_spared)(struct grace_policy *policy, const struct stray_dir *dir);
+
     /* Returns true while the directory's hold lasts. Needed for stray_dir_hold(). */
     bool (*is_held)(struct grace_policy *policy, const struct stray_dir *dir);
 

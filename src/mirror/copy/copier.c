@@ -132,7 +132,7 @@ void copier_describe(struct copier *c, struct describe_mirrors_response_partitio
     to->bytes_per_s = c->bytes_per_s;
     to->problem = text_of(c->problem);
     to->is_refilling &= !c->has_caught_up;
-    /* R12. Our own retention may be ahead of the source's, so our log start alone proves nothing. */
+    /* R12. Our own retention may be ahead, so our log start alone proves nothing. */
     to->is_partial = to->stage == MIRROR_STAGE_COPYING && c->named_start >= 0 &&
                      c->named_start < c->highest_start &&
                      c->named_start < log_start_offset(c->watch.partition->log);

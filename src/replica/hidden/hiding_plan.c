@@ -34,7 +34,7 @@ bool hidden_find(struct partition *p, struct hidden_records *ret_records)
         return false;
     }
     int64_t ends_ms = hiding_step_ends_ms(p, hidden, 0);
-    if (ends_ms != GRACE_HELD) { /* nobody is promised the rest of a step's span */
+    if (ends_ms != GRACE_HELD) { /* the list does not promise the rest of a step's span */
         ends_ms = min_i64(ends_ms, kept_records_ends_ms(p, loop_wall_ms(p->replicas->loop)));
     }
     *ret_records = (struct hidden_records){

@@ -74,7 +74,8 @@ static bool grace_may_go(const struct store *store, const struct stray_dir *dir,
     }
     return stray_dir_ends_ms(store, dir) < GRACE_HELD &&
            (need != GRACE_FOR_LIMIT ||
-            (dir->terms.since_ms > 0 && dir->terms.since_ms < policy->fresh_from_ms));
+            (dir->terms.since_ms > 0 && dir->terms.since_ms < policy->fresh_from_ms &&
+             !policy->is_spared(policy, dir)));
 }
 
 struct stray_total store_permanent_strays(const struct store *store)
@@ -374,7 +375,7 @@ static uint64_t grace_evict_excess(struct store *store, uint64_t excess, int64_t
 }
 
 /* What has given way counts as free until the file system has returned half of its last part. */
-static void grace_keep_limit(struct store *store)
+void grace_keep_limit(struct store *store)
 {
     struct grace *grace = &store->strays.grace;
     uint64_t now_ns = loop_now_ns(store->loop), excess = store_grace_excess(store);

@@ -77,6 +77,9 @@ bool kept_prefix_is_pending(const struct log *log);
 /* Call with each measurement of the disk. Ends the oldest grace periods if they must end. */
 void grace_make_room(struct store *store, const struct disk_space *space);
 
+/* The part of grace_make_room() for a disk that is above its limit. */
+void grace_keep_limit(struct store *store);
+
 /* Returns true if an unfinished restore may have a lease on the directory. */
 bool grace_is_held(const struct store *store, const struct stray_dir *dir);
 

@@ -18,6 +18,7 @@ struct policy {
     struct grace_policy base;
     struct fixture *fx;
     int64_t since_ms;
+    bool spares;
 };
 
 static bool policy_applies(struct grace_policy *base, const struct log *log,
@@ -171,6 +172,46 @@ static void a_held_log_stays_on_a_full_disk(void **state)
     fixture_close(fx);
 }
 
+static bool policy_is_spared(struct grace_policy *base, const struct stray_dir *dir)
+{
+    (void)dir;
+    return container_of(base, struct policy, base)->spares;
+}
+
+/* Reports a disk that lacks that many bytes for its limit. Returns true if a log gives way. */
+static bool gives_way(struct fixture *fx, uint64_t excess)
+{
+    const struct disk_space space = { .total = KIB(100), .available = KIB(100) - excess };
+    fixture_run(fx, strays_are_settled);
+    room_set_measured(fx->store, &space);
+    fx->store->strays.grace.policy->has_limit = true;
+    grace_keep_limit(fx->store);
+    fx->store->strays.grace.policy->has_limit = false;
+    return fx->store->strays.grace.job != NULL;
+}
+
+static void a_log_gives_way_for_the_limit_unless_it_is_spared(void **state)
+{
+    struct fixture *fx = *state;
+    struct policy policy;
+    open_with_policy(fx, &policy, 10);
+    policy.base.is_spared = policy_is_spared;
+    policy.base.fresh_from_ms = 10;
+    uint64_t bytes = keep(fx, fx->log->segments[2]->base)->own_bytes;
+    assert_false(gives_way(fx, bytes));
+    policy.base.fresh_from_ms = 11;
+    assert_false(gives_way(fx, bytes / 5));
+    policy.spares = true;
+    assert_false(gives_way(fx, bytes));
+    policy.spares = false;
+    fx->store->strays.grace.awaited.bytes = bytes; /* as if the file system were late */
+    fx->store->strays.grace.awaited.level = fx->store->strays.grace.awaited.until_ns = UINT64_MAX;
+    assert_false(gives_way(fx, bytes));
+    fx->store->strays.grace.awaited.until_ns = 0;
+    assert_true(gives_way(fx, bytes));
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -178,6 +219,7 @@ int main(void)
         BOTH_BACKENDS(delayed_segments_go_before_their_kept_links),
         BOTH_BACKENDS(a_range_frees_no_segment_that_its_log_still_uses),
         BOTH_BACKENDS(a_held_log_stays_on_a_full_disk),
+        BOTH_BACKENDS(a_log_gives_way_for_the_limit_unless_it_is_spared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* The groups in the plan and the result of chronikctl kept restore --in-place (in_place.h).
  *
- * A coordinator knows only the hidden offsets that a group's commits have passed. Commits lag behind
- * reads, so the group may have read those records before they were hidden. */
+ * A coordinator knows only the hidden offsets that a group's commits have passed. Commits lag
+ * behind reads, so the group may have read those records before they were hidden. */
 #include "in_place.h"
 
 #include "tools/admin/groups.h"
