@@ -535,7 +535,8 @@ static void judge(struct life *life)
     }
     history_finish(&life->history);
     watch_finish(life->watch);
-    if (life->plan.old_level >= LEVEL_OF_RECOVERY) { /* lower levels do not record elections */
+    /* Lower levels do not record elections. */
+    if (life->plan.old_level >= LEVEL_OF_RECOVERY && !life->has_own_strays) {
         watch_strays(life->watch);
     }
 }

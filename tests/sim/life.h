@@ -214,12 +214,13 @@ struct life {
     struct sicknesses sicknesses;
     const struct node *silent; /* NULL: strike_silence() has cut off no node */
 
-    bool rests;         /* days go by as soon as producers are ready */
-    bool forgets;       /* all metadata is lost, or will be soon */
-    bool unmounts;      /* the disk of a node is not mounted */
-    uint64_t lost_vote; /* Raft id of the last replica that was lost; 0: none was */
-    bool restores;      /* a node gets, or has got, an older copy of its directory */
-    bool healed;        /* nothing goes wrong any more */
+    bool rests;          /* days go by as soon as producers are ready */
+    bool has_own_strays; /* a script has set committed records aside */
+    bool forgets;        /* all metadata is lost, or will be soon */
+    bool unmounts;       /* the disk of a node is not mounted */
+    uint64_t lost_vote;  /* Raft id of the last replica that was lost; 0: none was */
+    bool restores;       /* a node gets, or has got, an older copy of its directory */
+    bool healed;         /* nothing goes wrong any more */
 };
 
 struct life_result {

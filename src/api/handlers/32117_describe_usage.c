@@ -85,7 +85,7 @@ void handle_describe_usage(struct request *request)
         out->usages[i].error =
             (int16_t)usage_describe(request, &in->partitions[i], &out->usages[i]);
     }
-    if (in->lists_kept) {
+    if (in->lists_kept && in->n_partitions == 0) {
         usage_describe_kept(request, (uint64_t)max_i64(in->added_size, 0));
     }
     request_reply(request);

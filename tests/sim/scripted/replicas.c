@@ -36,6 +36,7 @@ static void stray_on_full_disk(struct life *life)
     node->machine.drive.taken = 0;
     AWAIT_WITHIN(5000, copy->op == NULL);
     EXPECT(stray_batches_on(node) > 0);
+    life->has_own_strays = true;
 }
 
 static void damage_batch_at(void *arg, const struct stored_batch *found)

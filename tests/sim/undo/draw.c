@@ -11,7 +11,7 @@
 
 #include "storage/internal.h"
 
-enum { DRAW_DAY_MS = 86400000, DRAW_HOUR_MS = 3600000 };
+enum { DRAW_DAY_MS = 86400000, DRAW_HOUR_MS = 3600000, DRAW_FRESH_MS = 1000 };
 enum { DRAW_OVERHEAD_BYTES = 200 }; /* of a record and its share of batch headers and markers */
 
 /* Retention and releases work on whole segments, and a segment may end with a large batch. */
@@ -47,8 +47,10 @@ static void draw_topic(struct draw *d)
     }
     has[chance(30) ? DRAW_EMPTY : between(DRAW_FILLED, DRAW_FULL_AFTER)] = true;
     has[DRAW_BUSY] = chance(70);
-    has[DRAW_BRIEF_GRACE] = chance(20);
-    d->grace_ms = has[DRAW_BRIEF_GRACE] ? (int64_t)between(2000, 4000) : DRAW_DAY_MS;
+    has[DRAW_BRIEF_GRACE] = !has[DRAW_ABOVE_LIMIT] && chance(20);
+    d->grace_ms = has[DRAW_BRIEF_GRACE]   ? (int64_t)between(2000, 4000)
+                  : has[DRAW_ABOVE_LIMIT] ? INT64_C(100) * DRAW_FRESH_MS
+                                          : DRAW_DAY_MS;
     /* The markers of transactions are dated now, and so make every segment young. */
     d->expiry_ms =
         has[DRAW_TRANSACTIONAL] || chance(25) ? 1 : (int64_t)between(1, 4) * DRAW_HOUR_MS;
@@ -88,8 +90,8 @@ static void draw_adjust(struct life_plan *plan)
 
 /* ---- disks ------------------------------------------------------------------------------------*/
 
-/* Another program leaves that many bytes above the reserve, on one disk or on all disks. */
-static void draw_fill_disks(struct draw *d, uint64_t room_bytes)
+/* Another program leaves that many bytes, on one disk or on all disks. */
+static void draw_fill_disks(struct draw *d, uint64_t room_bytes, bool above_reserve)
 {
     struct life *life = d->life;
     const struct node *only =
@@ -101,7 +103,8 @@ static void draw_fill_disks(struct draw *d, uint64_t room_bytes)
         if (p != NULL && (only == NULL || only == node)) {
             const struct store *store = log_store(p->log);
             note("%s has %" PRIu64 " bytes left", node->machine.name, room_bytes);
-            step_fill_disk(node, room_kept(store) - store->slabs.unwritten_bytes + room_bytes);
+            uint64_t reserve = room_kept(store) - store->slabs.unwritten_bytes;
+            step_fill_disk(node, (above_reserve ? reserve : 0) + room_bytes);
         }
     }
 }
@@ -308,6 +311,10 @@ static void draw_judge_missing(struct draw *d, int64_t start, int64_t hidden_end
     } else if (is_full ||
                (has[DRAW_SHORT] && !may_be_uploaded && draw_bytes(d, 0, start) <= lacking_bytes)) {
         has[start < hidden_end ? DRAW_PART_FOR_SPACE : DRAW_ALL_FOR_SPACE] = true;
+    } else if (has[DRAW_ABOVE_LIMIT] && !has[DRAW_TIERED] &&
+               world->now_ns - mistake_ns > ms_to_ns(DRAW_FRESH_MS) &&
+               draw_bytes(d, 0, start) <= lacking_bytes) {
+        has[DRAW_FOR_LIMIT] = true;
     } else {
         enum { CLOCK_SKEW_MS = 1000 };
         int64_t passed_ms = (int64_t)((world->now_ns - mistake_ns) / NS_PER_MS);
@@ -332,8 +339,8 @@ static bool draw_may_show_early(const struct draw *d, int64_t start, int64_t end
 {
     const bool *has = d->has;
     bool is_remainder = start > 0 && draw_bytes(d, start, end) <= DRAW_SLACK_BYTES;
-    bool may_release =
-        has[DRAW_SHORT] || has[DRAW_FULL_BEFORE] || has[DRAW_FULL_AFTER] || has[DRAW_BRIEF_GRACE];
+    bool may_release = has[DRAW_SHORT] || has[DRAW_FULL_BEFORE] || has[DRAW_FULL_AFTER] ||
+                       has[DRAW_BRIEF_GRACE] || has[DRAW_ABOVE_LIMIT];
     /* The size of a tiered partition is an estimate, and another leader has another clock. */
     bool is_inexact = (has[DRAW_TIERED] && has[DRAW_RETENTION_BYTES]) || d->fault_ns > 0;
     return excused_range(EXEMPT_UNDO_SHOWS_PART, is_remainder && may_release, DRAW_TOPIC, start,
@@ -404,14 +411,17 @@ static uint64_t draw_level_disks(struct draw *d)
 {
     uint64_t total = d->life->plan.drive_bytes, lacking = 0;
     if (d->has[DRAW_FILLED]) {
-        draw_fill_disks(d, total * 22 / 100 - LIFE_RESERVE_BYTES);
+        draw_fill_disks(d, total * 22 / 100 - LIFE_RESERVE_BYTES, true);
+    } else if (d->has[DRAW_ABOVE_LIMIT]) {
+        lacking = between(1, draw_bytes(d, 0, INT64_MAX) / 2);
+        draw_fill_disks(d, total / 4 - lacking, false);
     } else if (d->has[DRAW_SHORT]) {
         lacking = between(1, draw_bytes(d, 0, INT64_MAX));
-        draw_fill_disks(d, total / 10 - lacking);
+        draw_fill_disks(d, total / 10 - lacking, true);
     } else if (d->has[DRAW_FULL_BEFORE]) {
         writes_protect_others(d, false);
         step_sleep(600); /* the records reach their segments */
-        draw_fill_disks(d, 0);
+        draw_fill_disks(d, 0, true);
         step_sleep(1500);
     }
     return lacking;
@@ -436,7 +446,7 @@ static void draw_linger(struct draw *d, struct life *target, int64_t hidden_end)
     if (d->has[DRAW_FULL_AFTER] && d->n_faults == 0) {
         step_sleep(600);
         if (draw_disks_have_hidden_records(d)) {
-            draw_fill_disks(d, 0);
+            draw_fill_disks(d, 0, true);
         }
         step_sleep(1500);
     }
@@ -444,7 +454,7 @@ static void draw_linger(struct draw *d, struct life *target, int64_t hidden_end)
         writes_await_others(d, d->fault_ns == 0 ? 5000 : 60000);
     }
     mishap_draw(d);
-    step_sleep(between(0, d->has[DRAW_BRIEF_GRACE] ? 7000 : 1500));
+    step_sleep(between(0, d->has[DRAW_BRIEF_GRACE] || d->has[DRAW_ABOVE_LIMIT] ? 7000 : 1500));
     int64_t start = writes_read(d, d->life, &d->client);
     EXPECT(d->has[DRAW_TRIM] ? start == hidden_end : start >= hidden_end);
     if (target != NULL) {

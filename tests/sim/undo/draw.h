@@ -31,6 +31,7 @@ enum { DRAW_SEGMENT_BYTES = 16384, DRAW_DELETE_DELAY_MS = 1000, DRAW_WRITERS = 3
     X(BUSY, "clients write to the topic throughout")                                               \
     X(EMPTY, "disks: empty")                                                                       \
     X(FILLED, "disks: 78 % full")                                                                  \
+    X(ABOVE_LIMIT, "disks: above the limit, and records are fresh for a second")                   \
     X(SHORT, "disks: short of space")                                                              \
     X(FULL_BEFORE, "disks: full before the mistake")                                               \
     X(FULL_AFTER, "disks: full after the mistake")                                                 \
@@ -47,6 +48,7 @@ enum { DRAW_SEGMENT_BYTES = 16384, DRAW_DELETE_DELAY_MS = 1000, DRAW_WRITERS = 3
     X(ALL_RETURNED, "outcome: all records returned")                                               \
     X(IN_TIME, "outcome: the undo was timed, and took at most 2 s")                                \
     X(PART_FOR_SPACE, "outcome: some records were missing, for space")                             \
+    X(FOR_LIMIT, "outcome: records gave way for the limit")                                        \
     X(ALL_FOR_SPACE, "outcome: all records were missing, for space")                               \
     X(EXPIRED, "outcome: records were missing after the grace period")                             \
     X(DROPPED, "outcome: the hidden records were dropped")                                         \

@@ -11,6 +11,7 @@
  *   missing below it only after a full disk, an ended grace period, or a disk that lacked about
  *   that much space. Without a recent fault, the undo takes at most two seconds. `mirror recopy`
  *   brings the records to the mirror.
+ * - Above the limit of a disk, neither fresh nor tiered records give way.
  * - Another topic is never refused a write, unless the disk was full before the mistake. Without
  *   faults, that topic takes writes again within five seconds.
  * - After an erasure, no file and no object has the erased bytes after the times in the manual,

@@ -279,9 +279,10 @@ void writes_begin(struct draw *d)
     bool has_txns = d->has[DRAW_TRANSACTIONAL];
     unsigned coordinator = has_txns ? writes_find_coordinator(d) : 0;
     *all = (struct writes){ .draw = d, .protects_others = true };
-    all->old_bytes =
-        KIB(1) * (d->has[DRAW_FULL_BEFORE] || d->has[DRAW_FULL_AFTER] ? between(900, 1100)
-                                                                      : between(250, 500));
+    bool fills = d->has[DRAW_FULL_BEFORE] || d->has[DRAW_FULL_AFTER];
+    all->old_bytes = KIB(1) * (d->has[DRAW_ABOVE_LIMIT] ? between(1300, 1600)
+                               : fills                  ? between(900, 1100)
+                                                        : between(250, 500));
     list_init(&all->readings);
     for (unsigned i = 0; i < countof(all->writers); i++) {
         struct draw_writer *w = &all->writers[i];
