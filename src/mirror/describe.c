@@ -57,6 +57,7 @@ void describe_partition(const struct mirrors *all, const struct image_topic *top
         .stage = from->mirror->stage,
         .fault = from->mirror->fault,
         .is_stale = from->mirror->is_stale,
+        .is_partial = from->mirror->is_partial && from->mirror->stage == MIRROR_STAGE_COPYING,
         .is_refilling = from->mirror->is_refilling,
         .fork = from->mirror->fork,
         .mirrored_end = mirror_current_end(from->mirror),

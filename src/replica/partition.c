@@ -325,6 +325,8 @@ static void open_log(struct partition *p)
         log_listen(p->log, log_moved, p);
         p->high_watermark = log_high_watermark(p->log);
         p->opened_end = log_end(p->log);
+        const struct image_partition *state = p->opened_end == 0 ? partition_metadata(p) : NULL;
+        p->empty_epoch = state != NULL ? state->leader_epoch : -1;
     }
 }
 

@@ -51,6 +51,18 @@ MUTANTS = {
         "wait->end = 0, (void)error, (void)quorum;",
         "scripted", "a_plan_awaits_the_corrected_retention",
     ),
+    "added-table-is-always-distrusted (rule 14)": (
+        "src/replica/follow/fetcher_truncate.c",
+        "return epoch < state->recovered_epoch ||",
+        "return true ||",
+        "replica/diverge_test", "an_added_table_is_fetched_again_only_after_a_missed_election",
+    ),
+    "added-table-ignores-an-elected-disk (rule 14)": (
+        "src/replica/follow/fetcher_truncate.c",
+        "(p->empty_epoch < 0 && epoch < state->disk_epoch)",
+        "false",
+        "replica/diverge_test", "an_added_table_is_fetched_again_only_after_a_missed_election",
+    ),
     "hidden-records-count-for-retention (H5)": (
         "src/storage/truncate/retention.c",
         ".from = start,",

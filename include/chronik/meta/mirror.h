@@ -102,6 +102,7 @@ enum mirror_event {
     MIRROR_EVENT_SKIPPED,   /* the count of all offsets skipped so far */
     MIRROR_EVENT_REFILLED,  /* none: the leader has caught up */
     MIRROR_EVENT_STARTS,    /* the source's log start offset */
+    MIRROR_EVENT_PARTIAL,   /* 1 if the partition is partial, or else 0 */
 };
 
 #define MIRROR_STALE_TEXT     "may have keys that the source has deleted"
@@ -138,6 +139,7 @@ struct image_mirrored {
     int8_t stage, fault;
     bool is_stale;     /* tombstones may have expired before they were copied (R8) */
     bool is_refilling; /* no leader has caught up since a cut or a recopy (R11) */
+    bool is_partial;   /* records that were deleted here have returned at the source (R12) */
     /* A leader first removes the records from `cut` on, if their epoch is below `cut_epoch`. */
     int32_t cut_epoch;
     int64_t cut;

@@ -42,10 +42,11 @@ struct partition {
     struct replicas *replicas;
     struct topic_replicas *topic;
     int32_t index;
-    unsigned role;      /* enum partition_role, moved along PARTITION_STATES */
-    struct log *log;    /* NULL: the directory is offline */
-    uint32_t forgotten; /* partition_aborted_forgotten() when this log was opened */
-    int64_t opened_end; /* the lowest end of the log since then */
+    unsigned role;       /* enum partition_role, moved along PARTITION_STATES */
+    struct log *log;     /* NULL: the directory is offline */
+    uint32_t forgotten;  /* partition_aborted_forgotten() when this log was opened */
+    int64_t opened_end;  /* the lowest end of the log since then */
+    int32_t empty_epoch; /* the leader epoch in which the log was opened, if it was empty; or -1 */
     struct replica_dir dir;
     struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
     struct hiding *hiding;           /* NULL unless it has hidden records (hidden.h) */

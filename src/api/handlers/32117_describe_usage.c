@@ -64,6 +64,7 @@ static void usage_describe_kept(struct request *request, uint64_t added_bytes)
     out->hidden = request_items(request, min_u64(r->hidden_logs.n, USAGE_HIDDEN_MAX),
                                 describe_usage_response_hidden);
     hidden_logs_each(r, usage_add_hidden, request);
+    out->tells_kept = out->n_hidden < USAGE_HIDDEN_MAX;
     for (size_t i = 0; i < r->stores->n; i++) {
         const struct store *store = r->stores->items[i];
         int64_t ms = kept_lasts_ms(r, store, added_bytes);

@@ -121,7 +121,7 @@ static uint64_t tally_hash_mirrored(uint64_t seed, const struct image_mirrored *
                                m->sealed_epoch, m->caught_up_ms, m->skipped };
     seed += ((uint64_t)m->own_epoch << 32) + (uint64_t)m->first_end; /* 0 below level 13 */
     seed += (uint64_t)m->is_refilling << 63;
-    seed += (uint64_t)m->source_start << 16; /* 0 below level 17 */
+    seed += ((uint64_t)m->source_start << 16) + m->is_partial; /* 0 below level 17 */
     uint8_t bytes[sizeof fields];
     for (size_t i = 0; i < countof(fields); i++) {
         store_be64(bytes + 8 * i, (uint64_t)fields[i]);

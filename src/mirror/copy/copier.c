@@ -124,6 +124,14 @@ void copier_heard(struct copier *c, int64_t end, int64_t stable_end)
     copier_track_lag(c);
 }
 
+/* R12. Returns `was_partial` until the source has responded. Our own retention may be ahead, so our
+ * log start alone proves nothing; and after skipped offsets, it stays below the missing records. */
+static bool copier_is_partial(const struct copier *c, bool was_partial)
+{
+    bool lacks = c->named_start < log_start_offset(c->watch.partition->log) || c->skipped > 0;
+    return c->named_start >= 0 ? c->named_start < c->highest_start && lacks : was_partial;
+}
+
 void copier_describe(struct copier *c, struct describe_mirrors_response_partition *to)
 {
     const struct mirrors *all = c->copiers->all;
@@ -132,10 +140,7 @@ void copier_describe(struct copier *c, struct describe_mirrors_response_partitio
     to->bytes_per_s = c->bytes_per_s;
     to->problem = text_of(c->problem);
     to->is_refilling &= !c->has_caught_up;
-    /* R12. Our own retention may be ahead, so our log start alone proves nothing. */
-    to->is_partial = to->stage == MIRROR_STAGE_COPYING && c->named_start >= 0 &&
-                     c->named_start < c->highest_start &&
-                     c->named_start < log_start_offset(c->watch.partition->log);
+    to->is_partial = to->stage == MIRROR_STAGE_COPYING && copier_is_partial(c, to->is_partial);
     if (c->heard_ns != 0) {
         bool lags = c->watch.partition->high_watermark < c->source_end;
         to->source_end = c->source_end;
@@ -227,11 +232,15 @@ static bool copier_report(const struct copier *c, const struct image_topic *topi
         return report_event(report, MIRROR_EVENT_REFILLED, 0);
     }
     const struct mirrors *all = c->copiers->all;
-    if (c->highest_start > m->source_start &&
-        image_level(meta_image(all->meta)) >= LEVEL_OF_SOURCE_STARTS &&
+    bool has_starts = image_level(meta_image(all->meta)) >= LEVEL_OF_SOURCE_STARTS;
+    if (has_starts && c->highest_start > m->source_start &&
         (c->start_reported_ns == 0 ||
          loop_now_ns(all->loop) >= c->start_reported_ns + START_MIN_S * NS_PER_S)) {
         return report_event(report, MIRROR_EVENT_STARTS, c->highest_start);
+    }
+    if (has_starts && c->highest_start <= m->source_start &&
+        copier_is_partial(c, m->is_partial) != m->is_partial) {
+        return report_event(report, MIRROR_EVENT_PARTIAL, !m->is_partial);
     }
     int64_t interval_ms = max_i64(config->delete_retention_ms / 4, CAUGHT_UP_MIN_MS);
     return config->compact && c->caught_up_ms - m->caught_up_ms > interval_ms &&

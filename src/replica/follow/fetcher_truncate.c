@@ -172,6 +172,18 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
     }
 }
 
+/* A log that has been fetched from nothing knows the elections before its beginning. A log from an
+ * earlier assignment may also have missed the election of an older disk. */
+static bool may_have_other_history(const struct partition *p)
+{
+    if (p->recovering || !is_being_added(p)) {
+        return p->recovering;
+    }
+    const struct image_partition *state = partition_metadata(p);
+    int32_t epoch = (int32_t)max_i64(log_last_epoch(p->log), p->empty_epoch);
+    return epoch < state->recovered_epoch || (p->empty_epoch < 0 && epoch < state->disk_epoch);
+}
+
 /* Returns true if the logs only seem to diverge, because the leader's log is a copy of a compacted
  * one and lacks the epochs without remaining records. This replica's committed records match the
  * leader's if that log is long enough, and no unclean election but a cut has changed it.
@@ -181,8 +193,7 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
 static bool epochs_are_compacted(const struct partition *p, int32_t epoch, int64_t divergence,
                                  int64_t leader_end)
 {
-    bool is_clean =
-        !partition_may_have_missed_election(p) || (epoch < 0 && mirrored_ends_at_cut(p));
+    bool is_clean = !may_have_other_history(p) || (epoch < 0 && mirrored_ends_at_cut(p));
     return (epoch < 0 || partition_may_have_holes(p)) && is_clean &&
            divergence < p->high_watermark && leader_end >= p->high_watermark;
 }

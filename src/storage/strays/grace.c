@@ -295,8 +295,12 @@ static int64_t grace_oldest_ms(const struct store *store, enum grace_need need)
 {
     const struct stray_list *known = &store->strays.known;
     for (size_t i = 0; i < known->n && grace_dirs_have_room(store); i++) {
+        int64_t since_ms = known->by_age[i]->terms.since_ms;
+        if (need == GRACE_FOR_LIMIT && since_ms >= store->strays.grace.policy->fresh_from_ms) {
+            break;
+        }
         if (grace_may_go(store, known->by_age[i], need)) {
-            return known->by_age[i]->terms.since_ms;
+            return since_ms;
         }
     }
     return INT64_MAX;
@@ -389,7 +393,9 @@ void grace_keep_limit(struct store *store)
     }
     struct shortage shortage = { .bytes = excess - grace->awaited.bytes, .spares_fresh = true };
     uint64_t bytes = grace_release_hidden(store, &shortage);
-    bytes = bytes > 0 ? bytes : grace_evict_excess(store, shortage.bytes, shortage.next_ms);
+    if (bytes == 0 && shortage.before_ms < INT64_MAX) {
+        bytes = grace_evict_excess(store, shortage.bytes, shortage.next_ms);
+    }
     if (bytes > 1) {
         grace->awaited.bytes += bytes;
         grace->awaited.level = level + bytes / 2;

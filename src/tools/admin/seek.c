@@ -61,11 +61,13 @@ void seek_resolve(struct admin *admin, const struct topics *topics, struct seek 
 {
     struct topics used = { .metadata = topics->metadata,
                            .items = admin_items(admin, seek->n, topic) };
-    const struct topic *last = NULL;
+    bool *is_used = arena_zalloc_array(&admin->arena, topics->n + 1, sizeof *is_used);
     for (size_t i = 0; i < seek->n; i++) {
-        if (seek->items[i].topic != last) {
-            last = seek->items[i].topic;
-            used.items[used.n++] = *last; /* shares the stats */
+        is_used[topics_find(topics, seek->items[i].topic->metadata->name) - topics->items] = true;
+    }
+    for (size_t i = 0; i < topics->n; i++) { /* the items may have any order */
+        if (is_used[i]) {
+            used.items[used.n++] = topics->items[i]; /* shares the stats */
         }
     }
     struct polling polling = nodes_begin_wait(admin);

@@ -110,7 +110,7 @@ def on_disks(case, paths, grace_ms, topic=SEGMENTS, **more):
 
 @contextlib.contextmanager
 def small_disks(case, grace_ms=BRIEFLY_FRESH_MS, topic=SEGMENTS, mib=DISK_MIB, **more):
-    """These disks are short of space above 85 %, once their journals have grown."""
+    """These disks are short of space above 89 %, once their journals have grown."""
     own_mounts()
     paths = {node: os.path.join(case.options.work, "disk.%d" % node) for node in THREE}
     with contextlib.ExitStack() as stack:
@@ -120,4 +120,4 @@ def small_disks(case, grace_ms=BRIEFLY_FRESH_MS, topic=SEGMENTS, mib=DISK_MIB, *
                 raise Skipped("mounting a tmpfs is refused")
             stack.callback(subprocess.call, ["umount", "--lazy", path])
         yield stack.enter_context(on_disks(case, paths, grace_ms if case.keeps else 0, topic,
-                                           **more))
+                                           chronik_disk_reserve_bytes=2 * MIB, **more))

@@ -2,6 +2,8 @@
  * (docs/develop/durability.md, rules 7, 13 and 14). */
 #include "replica_fixture.h"
 
+#include <chronik/storage/stray_dirs.h>
+
 #include "../meta/image_case.h"
 
 #include "replica/follow/fetcher_internal.h"
@@ -130,9 +132,8 @@ static void logs_part_at_the_last_epoch_that_both_have(void **state)
 }
 
 /* Node 3 copied the log when compaction had left nothing of the epochs 2 and 4. */
-static void logs_of_a_table_do_not_part_where_epochs_were_compacted_away(void **state)
+static void begin_with_compacted_epochs(void)
 {
-    (void)state;
     begin(true);
     for (int32_t id = 1; id <= NODES; id++) {
         struct partition *p = partition_at(&fx, id);
@@ -156,11 +157,17 @@ static void logs_of_a_table_do_not_part_where_epochs_were_compacted_away(void **
     store_be32(content.data + 12, 5);
     assert_int_equal(log_append(partition_at(&fx, 3)->log, &in), 0);
     buf_release(&content);
-    struct partition *p = partition_at(&fx, 1);
-    p->high_watermark = 9;
+    partition_at(&fx, 1)->high_watermark = 9;
     change(&fx, 3, "3");
     tell_all(&fx);
     run_durable(&fx, 3);
+}
+
+static void logs_of_a_table_do_not_part_where_epochs_were_compacted_away(void **state)
+{
+    (void)state;
+    begin_with_compacted_epochs();
+    struct partition *p = partition_at(&fx, 1);
     connect_nodes(&fx);
     while (log_durable_end(p->log) != end_at(&fx, 3) && p->role == PARTITION_FOLLOWER) {
         run_ms(&fx, 1);
@@ -168,6 +175,44 @@ static void logs_of_a_table_do_not_part_where_epochs_were_compacted_away(void **
     assert_int_equal(p->role, PARTITION_FOLLOWER);
     assert_int_equal(log_durable_end(p->log), 12);
     end();
+}
+
+static bool node_1_has_compared(struct replica_fixture *b)
+{
+    return end_at(b, 1) != 9;
+}
+
+/* Returns true if node 1, which is being added, keeps its log of epoch 4. */
+static bool added_log_stays(int32_t recovered_epoch, int32_t disk_epoch, int32_t empty_epoch)
+{
+    begin_with_compacted_epochs();
+    struct image_partition *state = image_topic(fx.image, text_of("t"))->partitions;
+    struct image_partition before = *state;
+    state->adding = &(int32_t){ 1 };
+    state->n_adding = 1;
+    state->recovered_epoch = recovered_epoch;
+    state->disk_epoch = disk_epoch;
+    partition_at(&fx, 1)->empty_epoch = empty_epoch;
+    connect_nodes(&fx);
+    run_until(&fx, node_1_has_compared);
+    size_t n_strays;
+    while (!stray_dirs_are_settled(fx.nodes[1].store)) {
+        run_ms(&fx, 1);
+    }
+    stray_dirs(fx.nodes[1].store, &n_strays);
+    *state = before;
+    end();
+    return n_strays == 0;
+}
+
+static void an_added_table_is_fetched_again_only_after_a_missed_election(void **state)
+{
+    (void)state;
+    assert_true(added_log_stays(0, 0, -1));
+    assert_false(added_log_stays(5, 0, -1));
+    assert_false(added_log_stays(0, 5, -1));
+    assert_true(added_log_stays(5, 5, 5));
+    assert_false(added_log_stays(5, 0, 4));
 }
 
 /* Node 3 copied the log when compaction had left nothing from 3 to 8, where epoch 1 began at 3.
@@ -479,6 +524,7 @@ int main(void)
         cmocka_unit_test(a_leader_of_an_empty_log_follows_again),
         cmocka_unit_test(logs_part_at_the_last_epoch_that_both_have),
         cmocka_unit_test(logs_of_a_table_do_not_part_where_epochs_were_compacted_away),
+        cmocka_unit_test(an_added_table_is_fetched_again_only_after_a_missed_election),
         cmocka_unit_test(a_table_has_nothing_that_was_never_committed),
         cmocka_unit_test(a_follower_with_older_settings_keeps_its_committed_records),
         cmocka_unit_test(only_the_first_leader_after_a_cut_discards_its_log),

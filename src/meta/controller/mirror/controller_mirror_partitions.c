@@ -196,6 +196,7 @@ static void mirrored_take_report(const struct controller *c, const struct image_
         if (waits && m->fork >= 0 && mirrored_can_elect(&topic->partitions[m->partition])) {
             mirrored_set_copying(m);
             m->source_start = 0; /* of an earlier mirror */
+            m->is_partial = false;
         }
         break;
     case MIRROR_EVENT_FAILED:
@@ -235,6 +236,9 @@ static void mirrored_take_report(const struct controller *c, const struct image_
         if (image_level(c->image) >= LEVEL_OF_SOURCE_STARTS) {
             m->source_start = max_i64(m->source_start, r->value);
         }
+        break;
+    case MIRROR_EVENT_PARTIAL:
+        m->is_partial = r->value != 0 && image_level(c->image) >= LEVEL_OF_SOURCE_STARTS;
         break;
     }
 }

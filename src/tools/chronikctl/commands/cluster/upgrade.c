@@ -74,7 +74,10 @@ void run_upgrade(struct ctl *ctl)
     }
     bool adds_limit = view.level < LEVEL_OF_KEPT_LIMIT && highest >= LEVEL_OF_KEPT_LIMIT;
     int64_t excess = adds_limit ? kept_space_read(ctl, &view).excess_bytes : 0;
-    if (excess > 0) {
+    if (excess > 0 && args_has(&ctl->args, FLAG_YES)) {
+        ctl_note(ctl, "At level %d, the oldest %s of kept data give way.", LEVEL_OF_KEPT_LIMIT,
+                 units_bytes(excess, &ctl->admin.arena));
+    } else if (excess > 0) {
         ctl_note(ctl,
                  "At level %d, the oldest %s of kept data give way: see chronikctl kept list. To "
                  "prevent that, first run: %s",

@@ -148,6 +148,9 @@ static void kept_put_item(struct ctl *ctl, const struct kept_list *list,
                                     TEXT_ARG(deleted->target));
         } else if (deleted->fate == KEPT_RESTORED) {
             line.why = text_of("restored without these logs");
+        } else if (item->n_rows == 0 && deleted->remote_size < 0) {
+            line.why = text_of("deleted; no running node has its logs");
+            line.left_ms = 0;
         }
     }
     kept_describe_hold(ctl, item, &line);

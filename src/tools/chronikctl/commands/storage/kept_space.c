@@ -125,6 +125,14 @@ static void kept_space_check_node(struct ctl *ctl, const struct topics *topics,
     }
     const struct describe_usage_response *usage =
         added >= 0 ? kept_space_ask(ctl, node, topics, added) : NULL;
+    for (size_t i = 0; i < topics->n && (usage == NULL || !usage->tells_kept); i++) {
+        const struct topic *topic = &topics->items[i];
+        for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
+            if (topic->metadata->partitions[k].leader_id == node) { /* it may hide records */
+                topic->stats[k].hidden_end = max_i64(topic->stats[k].start, 0);
+            }
+        }
+    }
     if (usage != NULL && usage->lasts_ms == 0) {
         ctl_note(ctl, "warning: node %d is short of space, so the records may be lost at once",
                  node);
@@ -170,6 +178,9 @@ struct remedy kept_space_note_removal(struct ctl *ctl, const struct topics *topi
             ids[n++].topic = kept_space_id(ctl, &topics->items[i], deletes_topics);
             kept_space_put_starts(&topics->items[i], &starts);
             sum += bytes[i];
+            for (int32_t k = 0; k < topics->items[i].metadata->n_partitions; k++) {
+                sum += topics->items[i].stats[k].hidden_size;
+            }
         }
     }
     if (n > KEPT_SPACE_NAMED) {
@@ -186,8 +197,8 @@ struct remedy kept_space_note_removal(struct ctl *ctl, const struct topics *topi
     }
     if (sum > 0) {
         ctl_note(ctl,
-                 "The records keep %s for each replica during the grace period. To free that "
-                 "space sooner: %s",
+                 "While they are kept, these records and those of earlier trims take %s for each "
+                 "replica. To free that space sooner: %s",
                  units_bytes(sum, arena),
                  remedy_format("`chronikctl kept drop {topics}`", ids, n, arena).text.data);
     }

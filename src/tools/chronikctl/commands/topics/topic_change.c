@@ -187,8 +187,7 @@ void run_topic_delete(struct ctl *ctl)
     topics_measure(&ctl->admin, &topics);
     int64_t *sizes = arena_alloc_array(&ctl->admin.arena, topics.n, sizeof *sizes);
     for (size_t i = 0; i < topics.n; i++) {
-        sizes[i] =
-            topic_records(&topics.items[i]) != 0 ? max_i64(topic_size(&topics.items[i]), 0) : -1;
+        sizes[i] = max_i64(topic_size(&topics.items[i]), 0);
         if (!ctl_is_confirmed(ctl)) {
             topic_put_deleted(ctl, &topics.items[i]);
         }
