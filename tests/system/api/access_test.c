@@ -199,6 +199,7 @@ static const struct {
     { &wire_incremental_alter_configs, "create cluster" },
     { &wire_incremental_alter_configs, "create topic" },
     { &wire_describe_connections, "describe topic" },    /* in connections_test.c */
+    { &wire_describe_usage, "describe cluster" },        /* in tests/system/kept */
     { &wire_describe_events, "describe-configs topic" }, /* in tests/system/chronikctl */
     { &wire_describe_events, "describe-configs group" }, /* in tests/system/chronikctl */
     { &wire_create_topics, "read topic" },               /* in tests/system/chronikctl */
