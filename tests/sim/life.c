@@ -535,8 +535,10 @@ static void judge(struct life *life)
     }
     history_finish(&life->history);
     watch_finish(life->watch);
-    /* Lower levels do not record elections. */
-    if (life->plan.old_level >= LEVEL_OF_RECOVERY && !life->has_own_strays) {
+    /* Lower levels do not record elections, and a node that rejoins keeps all that it truncates. */
+    const struct life_plan *plan = &life->plan;
+    bool rejoins = plan->restore_ns + plan->forget_ns + plan->outlive_ns + plan->lapse_ns > 0;
+    if (plan->old_level >= LEVEL_OF_RECOVERY && !rejoins && !life->has_own_strays) {
         watch_strays(life->watch);
     }
 }

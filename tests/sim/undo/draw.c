@@ -451,7 +451,7 @@ static void draw_linger(struct draw *d, struct life *target, int64_t hidden_end)
         step_sleep(1500);
     }
     if (d->has[DRAW_FULL_BEFORE] || d->has[DRAW_FULL_AFTER]) {
-        writes_await_others(d, d->fault_ns == 0 ? 5000 : 60000);
+        writes_await_others(d, d->fault_ns == 0 && d->n_faults == 0 ? 5000 : 60000);
     }
     mishap_draw(d);
     step_sleep(between(0, d->has[DRAW_BRIEF_GRACE] || d->has[DRAW_ABOVE_LIMIT] ? 7000 : 1500));
