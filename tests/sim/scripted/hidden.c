@@ -299,7 +299,7 @@ static void a_plan_awaits_the_corrected_retention(struct life *life)
     history_delete(&life->history, 0, log_end(p->log));
     operator_set(&life->client, (unsigned)controller->id - 1, "t0", "retention.bytes", "15000");
     AWAIT(log_visible_start(p->log) > 0 && !hidden_is_moving(p));
-    network_clog(&controller->machine, &leader->machine, 500 * NS_PER_MS);
+    leader->machine.drive.mounts[0].hangs_until_ns = world->now_ns + 500 * NS_PER_MS;
     operator_set(&life->client, (unsigned)controller->id - 1, "t0", "retention.bytes", "-1");
     AWAIT(at_controller->topic->config.log.retention_bytes < 0);
     EXPECT(p->topic->config.log.retention_bytes > 0);
