@@ -59,8 +59,8 @@ MUTANTS = {
     ),
     "added-table-ignores-an-elected-disk (rule 14)": (
         "src/replica/follow/fetcher_truncate.c",
-        "(p->empty_epoch < 0 && epoch < state->disk_epoch)",
-        "false",
+        "|| epoch < state->disk_epoch;",
+        "|| (p->empty_epoch < 0 && epoch < state->disk_epoch);",
         "replica/diverge_test", "an_added_table_is_fetched_again_only_after_a_missed_election",
     ),
     "hidden-records-count-for-retention (H5)": (

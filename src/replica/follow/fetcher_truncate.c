@@ -172,8 +172,8 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
     }
 }
 
-/* A log that has been fetched from nothing knows the elections before its beginning. A log from an
- * earlier assignment may also have missed the election of an older disk. */
+/* A new replica may have missed an unclean election, or the election of a disk that is an older
+ * copy. A log that has been fetched from nothing knows the elections before its beginning. */
 static bool may_have_other_history(const struct partition *p)
 {
     if (p->recovering || !is_being_added(p)) {
@@ -181,7 +181,7 @@ static bool may_have_other_history(const struct partition *p)
     }
     const struct image_partition *state = partition_metadata(p);
     int32_t epoch = (int32_t)max_i64(log_last_epoch(p->log), p->empty_epoch);
-    return epoch < state->recovered_epoch || (p->empty_epoch < 0 && epoch < state->disk_epoch);
+    return epoch < state->recovered_epoch || epoch < state->disk_epoch;
 }
 
 /* Returns true if the logs only seem to diverge, because the leader's log is a copy of a compacted

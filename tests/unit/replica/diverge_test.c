@@ -213,6 +213,7 @@ static void an_added_table_is_fetched_again_only_after_a_missed_election(void **
     assert_false(added_log_stays(0, 5, -1));
     assert_true(added_log_stays(5, 5, 5));
     assert_false(added_log_stays(5, 0, 4));
+    assert_false(added_log_stays(0, 5, 4));
 }
 
 /* Node 3 copied the log when compaction had left nothing from 3 to 8, where epoch 1 began at 3.
