@@ -7,7 +7,9 @@
  * second, with the position reached in each partition, from which the page continues:
  *
  *   {"p":0,"o":4711,"t":1766000000000,"s":17,"k":"order-17","v":"{…}","h":[["name","value"]]}
- *   {"part":0,"next":4712,"end":5000,"error":null}
+ *   {"part":0,"next":4712,"end":5000,"error":null,"times":[1765999990000,1766000000000]}
+ *
+ * `times` has the timestamps of the first and the last record that were read, matching or not.
  *
  * client/reader.h reads ahead, and each response here would wait for that fetch.
  *
@@ -50,6 +52,8 @@ struct read_part {
     const char *error;                         /* static; NULL: none */
     bool is_committed;                         /* the next fetch is read_committed */
     struct fetch_response_partition *response; /* whose records are being visited */
+    bool has_times;
+    int64_t first_ms, last_ms;
 };
 
 struct reading {
@@ -256,6 +260,9 @@ static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
                    READ_ANSWER >> 20);
         return false;
     }
+    part->first_ms = part->has_times ? part->first_ms : record->timestamp;
+    part->last_ms = record->timestamp;
+    part->has_times = true;
     const struct record decoded = decoder_apply(decoder_of(r->shell), r->topic, record);
     if (filter_accepts(&r->filter, &decoded)) {
         read_put_record(r, part, record, &decoded);
@@ -408,6 +415,12 @@ void query_read(struct shell *shell, size_t n_words, char *const *words)
             json_put_string(&w, "error", part->error);
         } else {
             json_put_null(&w, "error");
+        }
+        if (part->has_times) {
+            json_begin_array(&w, "times");
+            json_put_int(&w, NULL, part->first_ms);
+            json_put_int(&w, NULL, part->last_ms);
+            json_end_array(&w);
         }
         json_end_object(&w);
         json_end_line(&w);

@@ -61,7 +61,9 @@ def previews_show_consequences(operator: Operator, cluster: Cluster) -> None:
     for change in (("delete",), ("alter", "-s", "cleanup.policy=delete")):
         expect_in("loses the committed offsets of all groups",
                   operator.fail("topic", *change, "__consumer_offsets", "--plan", code=DONE))
-        expect("another topic", operator.fail("topic", *change, "orders", "--plan", code=DONE), "")
+        said = operator.fail("topic", *change, "orders", "--plan", code=DONE)
+        expect("another topic", ["can be restored" in line for line in said.splitlines()],
+               [True] if change == ("delete",) else [])
     for name in ("min.insync.replicas", "retention.ms"):
         preview, = operator.read("topic", "alter", "orders", "--unset", name, "--yes")
         result, = operator.read("config", "list", name, "--topic", "orders")

@@ -39,7 +39,8 @@ TASKS: list[tuple[str, list[Step]]] = [
      [("3", "2 groups"), ("/", ""), ("billing", "1 group"), ("ENTER", "Lag: ")]),
     ("reset its offsets",
      [("3", "2 groups"), ("/", ""), ("billing", "1 group"), ("ENTER", "Lag: "),
-      ("m", "Resume at"), ("ENTER", "chronikctl group seek"), ("ENTER", "lag 2")]),
+      ("m", "Resume at"), ("earliest", ""), ("ENTER", "chronikctl group seek"),
+      ("ENTER", "lag 2")]),
 ]
 SICK = ("see why the cluster is not well", [("1", "Not healthy"), ("", "Next: ")])
 

@@ -143,6 +143,7 @@ const PARTS: { [name: string]: AccessPart } = {
         ],
         remove: (row) => ({
             title: "Delete " + row.user,
+            text: "The password cannot be restored.",
             doing: "Delete user",
             plan: true,
             yes: true,

@@ -2,8 +2,8 @@
 // it, and then does it.
 
 import { act, ask, connection, Failure } from "./ask";
-import { button, h, show, written } from "./dom";
-import { number, inUnits } from "./format";
+import { button, Child, h, show, written } from "./dom";
+import { number, inUnits, toTime, zone } from "./format";
 import { numbers, table, texts } from "./list";
 
 export interface Field {
@@ -11,7 +11,7 @@ export interface Field {
     label: string;
     value?: string;
     hint?: string;
-    kind?: "text" | "number" | "area" | "check";
+    kind?: "text" | "number" | "area" | "check" | "position";
     rows?: number; // of an area
     choices?: [string, string][]; // value, text
     optional?: boolean;
@@ -27,7 +27,7 @@ export interface Change {
     upload?: (values: { [name: string]: string }) => string; // the content of the command's file
     plan?: boolean; // the command can show what it would do
     yes?: boolean; // it asks otherwise
-    danger?: string; // something is lost for good: this has to be typed
+    danger?: string; // the name that has to be typed; the text or the plan says what is lost
     result?: boolean; // what it answers has to be read, like a new password
     done?: (values: { [name: string]: string }) => void;
 }
@@ -44,12 +44,17 @@ function text(value: unknown): string {
           : String(value);
 }
 
-/** The rows that a command has printed, under its own column names. */
+/** The rows that a command has printed, with a table for each set of columns. */
 export function answer(rows: Row[]): HTMLElement {
     const cell = (row: Row, name: string): string =>
         typeof row.setting === "string" && typeof row[name] === "string" && name !== "topic"
             ? inUnits(row.setting, String(row[name]))
             : text(row[name]);
+    const names = (row: Row): string => Object.keys(row).join();
+    const end = rows.findIndex((row) => names(row) !== names(rows[0]));
+    if (end > 0) {
+        return h("div", null, answer(rows.slice(0, end)), answer(rows.slice(end)));
+    }
     const columns = Object.keys(rows[0] ?? {}).map((name) => {
         const title = name.replace(/_/g, " ");
         return rows.every((row) => typeof row[name] === "number")
@@ -95,18 +100,39 @@ function input(field: Field): HTMLElement {
     }
     return h("input", {
         ...common,
-        type: field.kind ?? "text",
+        type: field.kind === "number" ? "number" : "text",
         value: field.value ?? "",
         min: field.kind === "number" ? 1 : null,
     });
 }
 
-function read(form: HTMLFormElement): { [name: string]: string } {
+/** Adds the zone of the page to a date or a time of day, which chronikctl would take as UTC. */
+function zoned(position: string): string {
+    const [, partition, time] = /^(\d+=|)@?(\d+[-:].*)$/.exec(position) ?? [];
+    if (time && Number.isNaN(toTime(time))) {
+        throw new Failure(`${time} is not a time. Write -15m, 10:30 or 2026-12-21 10:30.`);
+    }
+    return time ? partition + new Date(toTime(time)).toISOString() : position;
+}
+
+function hint(field: Field): Child {
+    const times = field.kind === "position" ? ` Times are in ${zone()}.` : "";
+    return field.hint && h("small", null, field.hint + times);
+}
+
+function read(form: HTMLFormElement, fields: Field[]): { [name: string]: string } {
     const values: { [name: string]: string } = {};
     new FormData(form).forEach((value, name) => {
-        values[name] = String(value).trim();
+        const isPosition = fields.some((one) => one.name === name && one.kind === "position");
+        values[name] = isPosition ? zoned(String(value).trim()) : String(value).trim();
     });
     return values;
+}
+
+/** The lines that a command has printed on standard error. */
+export function notes(said: string): Child {
+    const kind = (line: string): string | null => (line.startsWith("warning: ") ? "bad" : null);
+    return said.match(/.+/g)?.map((line) => h("p", { class: kind(line) }, written(line)));
 }
 
 /** The command with one more flag: the words behind "--" are names. */
@@ -142,11 +168,11 @@ export function change(what: Change): void {
     const withUpload = (words: string[]): string[] =>
         what.upload ? ["upload", what.upload(values), ...words] : words;
     const look = async (): Promise<void> => {
-        values = read(form);
+        values = read(form, what.fields ?? []);
         const words = what.words(values);
-        let warnings = "";
+        let said = "";
         const rows = what.plan
-            ? await act<Row>(withUpload(withFlag(words, "--plan")), (text) => (warnings = text))
+            ? await act<Row>(withUpload(withFlag(words, "--plan")), (text) => (said = text))
             : [];
         const whole = what.yes ? withFlag(words, "--yes") : words;
         const [[line, meaning]] = what.shown
@@ -156,10 +182,7 @@ export function change(what: Change): void {
         show(
             preview,
             rows.length > 0 ? answer(rows) : null,
-            warnings
-                .split("\n")
-                .filter((text) => /^(warning|note): /.test(text))
-                .map((text) => h("p", { class: "bad" }, written(text))),
+            notes(said),
             h("p", { class: "command", title: meaning }, line),
             connection.readsOnly
                 ? h("p", null, "This console was started with --read-only.")
@@ -168,7 +191,7 @@ export function change(what: Change): void {
                 ? h(
                       "label",
                       null,
-                      "This cannot be undone. Type ",
+                      "Type ",
                       h("strong", null, written(what.danger)),
                       " to confirm.",
                       confirm,
@@ -180,13 +203,15 @@ export function change(what: Change): void {
     };
     const make = async (words: string[]): Promise<void> => {
         go.textContent = "Working \u2026";
-        const rows = await act<Row>(withUpload(what.yes ? withFlag(words, "--yes") : words));
+        let said = "";
+        const whole = withUpload(what.yes ? withFlag(words, "--yes") : words);
+        const rows = await act<Row>(whole, (text) => (said = text));
         what.done?.(values);
         if (what.result) {
             show(
                 form,
                 h("h2", null, what.title),
-                answer(rows),
+                h("div", { class: "preview" }, answer(rows), notes(said)),
                 h("footer", null, button("Close", close, { class: "main" })),
             );
         } else {
@@ -229,7 +254,7 @@ export function change(what: Change): void {
                 { class: field.kind === "check" ? "check" : null },
                 h("span", null, field.label),
                 input(field),
-                field.hint ? h("small", null, field.hint) : null,
+                hint(field),
             ),
         ),
         preview,

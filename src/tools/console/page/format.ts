@@ -112,15 +112,18 @@ export function day(ms: number): string {
 
 const UNITS: { [unit: string]: number } = { s: 1e3, m: 60e3, h: 3600e3, d: 86400e3, w: 604800e3 };
 
-/** A time as people type it: "-15m", "10:30" (today) or "2026-12-21 12:03:01.120", in the zone of
- * the page. NaN: it is none. */
+const AGO = /^-(\d+) ?([smhdw])(?:(?:ec|econd|in|inute|our|ay|eek)s?)?$/;
+const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d[\d:.]*)(Z|[+-]\d\d:?\d\d)?)?$/i;
+
+/** Parses "-15m", "10:30" (today) or "2026-12-21 12:03:01.120". A time without a zone is in the
+ * zone of the page. Returns NaN for any other text. */
 export function toTime(text: string): number {
-    const ago = /^-(\d+) ?([smhdw])/.exec(text);
+    const ago = AGO.exec(text.trim());
     if (ago) {
         return Date.now() - Number(ago[1]) * UNITS[ago[2]];
     }
-    const date = iso(Date.now()).slice(0, 11);
-    const today = /^\d?\d:/.test(text) ? date + text.padStart(5, "0") : text;
-    const whole = today.trim().replace(" ", "T");
-    return Date.parse((/T/.test(whole) ? whole : whole + "T00:00") + (isUtc() ? "Z" : ""));
+    const today = iso(Date.now()).slice(0, 11);
+    const dated = text.trim().replace(/^\d?\d:/, (hour) => today + hour.padStart(3, "0"));
+    const [, date, time = "00:00", given = isUtc() ? "Z" : ""] = DATE.exec(dated) ?? [];
+    return date ? Date.parse(`${date}T${time}${given}`) : NaN;
 }

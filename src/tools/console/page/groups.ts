@@ -7,6 +7,7 @@ import { change } from "./change";
 import { line, meter, spark } from "./chart";
 import { button, Child, h, show, written } from "./dom";
 import { number, plural, short, span } from "./format";
+import { keptLink } from "./kept";
 import { Column, empty, List, numbers, table, texts } from "./list";
 import { address, badge, header, Page, problem } from "./page";
 import { queue } from "./queue";
@@ -57,7 +58,7 @@ export function state(name: string): HTMLElement {
 export function groups({ root, signal }: Page): void {
     const lags = new Map<string, Lag>(),
         body = h("div");
-    show(root, header("Groups"), body);
+    show(root, header("Groups", keptLink()), body);
     browse<Group>(body, signal, {
         label: "Groups",
         one: "group",
@@ -142,12 +143,6 @@ function literally(name: string): string {
 
 function actions(name: string, may: May): Child {
     const text = "Its members have to be stopped. ";
-    const places: [string, string][] = [
-        ["earliest", "The earliest message"],
-        ["latest", "The end: skip what it has not read"],
-        ["@", "A time"],
-        ["", "An offset, or +N or -N from now"],
-    ];
     const seek = (): void =>
         change({
             title: "Reset the offsets of " + name,
@@ -156,24 +151,23 @@ function actions(name: string, may: May): Child {
             yes: true,
             text: text + "They then resume at the new position.",
             fields: [
-                { name: "where", label: "Resume at", choices: places, optional: true },
                 {
-                    name: "at",
-                    label: "Time or offset",
-                    optional: true,
-                    hint: "-1h, 2026-12-20T10:00, 4711, -100",
+                    name: "to",
+                    label: "Resume at",
+                    kind: "position",
+                    hint: "earliest, latest, an offset, +1, -100, -1h or 2026-12-20 10:00.",
                 },
                 { name: "topic", label: "Topic", optional: true, hint: "Empty: all that it reads" },
+                { name: "partition", label: "Partition", optional: true, hint: "Empty: all" },
             ],
-            words: (v) => [
-                "group",
-                "seek",
-                "--to",
-                v.where.length > 1 ? v.where : v.where + v.at,
-                ...(v.topic ? ["--topic", v.topic] : []),
-                "--",
-                literally(name),
-            ],
+            words: (v) => {
+                if (v.partition && !v.topic) {
+                    throw new Failure("Name the topic of that partition.");
+                }
+                const topic = v.topic + (v.partition && ":" + v.partition);
+                const only = topic ? ["--topic", topic] : [];
+                return ["group", "seek", "--to", v.to, ...only, "--", literally(name)];
+            },
         });
     const remove = (): void =>
         change({

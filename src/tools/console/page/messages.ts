@@ -379,7 +379,7 @@ export async function messages(
             tell();
             show(
                 below,
-                scan.isDone || scan.seen >= scan.total
+                scan.isDone
                     ? rows.messages.length > 0
                         ? null
                         : wish.find

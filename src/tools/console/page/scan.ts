@@ -22,6 +22,7 @@ interface Reached {
     next: number;
     end: number;
     error: string | null;
+    times?: [number, number]; // of the first and the last record that were read
 }
 
 export interface Part {
@@ -98,123 +99,148 @@ export function mayBeCut(message: Message): boolean {
     );
 }
 
+/** The state of a scan in one partition. A rank is a time that is negated in a backward scan. */
+interface Cursor {
+    part: Part;
+    window: number; // offsets of the next read
+    rank: number; // of the record at which the scan stands
+}
+
+/** The part of a partition that is being read. */
+interface Range {
+    cursor: Cursor;
+    from: number;
+    next: number;
+    to: number;
+    rank?: number; // of the record that is farthest in the direction of the scan
+    messages: Message[];
+}
+
+/** Merges the partitions by time: a message is shown only when every partition has been read up to
+ * its time, so that a list has no gaps. */
 export class Scan {
     seen = 0; // offsets that have been read
     found = 0;
-    isDone = false;
     readonly total: number; // offsets from here to the end
-    private window = 0; // of each partition that is read before anything is shown
+    private cursors: Cursor[]; // of the partitions that have unread offsets
+    private held: [number, Message][] = []; // sorted by rank
 
     constructor(
         readonly topic: string,
-        readonly parts: Part[],
+        parts: Part[],
         readonly isBackwards: boolean,
         readonly find: string,
         private readonly signal: AbortSignal,
     ) {
-        this.total = parts.reduce(
-            (sum, part) =>
-                sum + Math.max(0, isBackwards ? part.at - part.start : part.end - part.at),
-            0,
-        );
+        this.total = parts.reduce((sum, part) => sum + this.left(part), 0);
+        this.cursors = parts
+            .filter((part) => this.left(part) > 0)
+            .map((part) => ({ part, window: 0, rank: -Infinity }));
     }
 
-    private next(): [Part, number, number][] {
-        return this.parts
-            .map((part): [Part, number, number] =>
-                this.isBackwards
-                    ? [part, Math.max(part.start, part.at - this.window), part.at]
-                    : [part, part.at, Math.min(part.end, part.at + this.window)],
-            )
-            .filter(([, from, to]) => from < to);
+    get isDone(): boolean {
+        return this.cursors.length === 0;
     }
 
-    /** Reads on until there are so many messages, or none is left. `took` gets them in an order
-     * that can be shown; what it returns says whether to go on. */
+    private left(part: Part): number {
+        return Math.max(0, this.isBackwards ? part.at - part.start : part.end - part.at);
+    }
+
+    private range(cursor: Cursor): Range {
+        const length = Math.min(cursor.window, this.left(cursor.part));
+        const from = cursor.part.at - (this.isBackwards ? length : 0);
+        return { cursor, from, next: from, to: from + length, messages: [] };
+    }
+
+    private release(limit: number): Message[] {
+        const later = this.held.findIndex(([rank]) => rank > limit);
+        return this.held.splice(0, later < 0 ? Infinity : later).map(([, message]) => message);
+    }
+
+    /** Reads until `took` has got that many further messages, returns false, or has got all. A
+     * search that is stopped shows all its matches. */
     async more(wanted: number, took: (messages: Message[]) => boolean): Promise<void> {
-        const enough = this.found + wanted;
-        const first = Math.max(1, Math.ceil(wanted / this.parts.length));
-        this.window = this.window || (this.find ? 50 * first : first);
-        while (this.found < enough && !this.signal.aborted) {
-            const before = this.found,
-                ranges = this.next();
-            this.isDone = ranges.length === 0;
-            if (this.isDone || !(await this.read(ranges, took))) {
-                return;
-            }
-            if (this.found - before < wanted / 2) {
-                this.window = Math.min(WINDOW_MAX, 4 * this.window);
-            }
+        if (!(await this.merge(wanted, took)) && this.find) {
+            took(this.release(Infinity));
         }
     }
 
-    /** One answer about what is left of the ranges; moves `next`, and returns how far. */
-    private async step(
-        ranges: [Part, number, number][],
-        next: Map<number, number>,
-        into: Message[],
-    ): Promise<number> {
-        const words = ranges
-            .filter(([part, , to]) => next.get(part.partition)! < to)
-            .map(([part, , to]) => `${part.partition}:${next.get(part.partition)}-${to}`);
-        const rows = await ask<Message | Reached>(
-            [
-                "read",
-                this.topic,
-                ...words,
-                "rows=" + ROWS,
-                ...(this.find ? ["find=" + this.find] : []),
-            ],
-            this.signal,
-        );
+    private async merge(wanted: number, took: (messages: Message[]) => boolean): Promise<boolean> {
+        const first = Math.ceil(wanted / this.cursors.length) * (this.find ? 50 : 1);
+        this.cursors.forEach((cursor) => (cursor.window ||= first));
+        for (let missing = wanted; missing > 0 && !this.isDone && !this.signal.aborted; ) {
+            const goal = this.held[missing - 1]?.[0] ?? Infinity;
+            const ranges = this.cursors.filter(({ rank }) => rank < goal).map(this.range, this);
+            if (!(await this.read(ranges, () => took([])))) {
+                return false;
+            }
+            ranges.forEach((range) => this.advance(range, wanted));
+            this.held.sort(([a], [b]) => a - b);
+            this.cursors = this.cursors.filter(({ part }) => this.left(part) > 0);
+            const ready = this.release(Math.min(...this.cursors.map(({ rank }) => rank)));
+            missing -= ready.length;
+            if (!took(ready)) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** A message whose timestamp is out of order is shown no later than its neighbours. */
+    private advance({ cursor, from, next, rank, messages }: Range, wanted: number): void {
+        cursor.part.at = this.isBackwards ? from : next;
+        cursor.rank = rank ?? cursor.rank;
+        if (messages.length < wanted / 4) {
+            cursor.window = Math.min(WINDOW_MAX, 4 * cursor.window);
+        }
+        this.found += messages.length;
+        for (const message of messages) {
+            const own = this.isBackwards ? -message.t : message.t;
+            this.held.push([Math.min(own, cursor.rank), message]);
+        }
+    }
+
+    /** Sends one query for the rest of the ranges, and returns the number of offsets read. */
+    private async step(ranges: Map<number, Range>): Promise<number> {
+        const words = [...ranges]
+            .filter(([, { next, to }]) => next < to)
+            .map(([partition, { next, to }]) => `${partition}:${next}-${to}`);
+        const options = ["rows=" + ROWS, ...(this.find ? ["find=" + this.find] : [])];
+        const query = ["read", this.topic, ...words, ...options];
         let came = 0;
-        for (const row of rows) {
+        for (const row of await ask<Message | Reached>(query, this.signal)) {
+            const range = ranges.get("o" in row ? row.p : row.part)!;
             if ("o" in row) {
-                into.push(row);
+                range.messages.push(row);
             } else if (row.error) {
                 throw new Failure(`Partition ${row.part}: ${row.error}`);
             } else {
-                came += row.next - next.get(row.part)!;
-                next.set(row.part, row.next);
+                came += row.next - range.next;
+                range.next = row.next;
+                if (row.times) {
+                    range.rank = this.isBackwards ? (range.rank ?? -row.times[0]) : row.times[1];
+                }
             }
         }
         return came;
     }
 
-    /** False: it was stopped. Backwards, a window is shown when it is complete: the newest messages
-     * in it come last. */
-    private async read(
-        ranges: [Part, number, number][],
-        took: (messages: Message[]) => boolean,
-    ): Promise<boolean> {
-        const next = new Map(ranges.map(([part, from]) => [part.partition, from]));
-        let kept: Message[] = [],
-            came = 0,
-            goesOn = true;
-        while (goesOn && ranges.some(([part, , to]) => next.get(part.partition)! < to)) {
-            const moved = await this.step(ranges, next, kept);
-            came += moved;
-            this.seen += moved;
-            if (!this.isBackwards) {
-                this.found += kept.length;
-                goesOn = took(kept);
-                kept = [];
-            } else {
-                goesOn = took([]);
+    /** Returns false if it was stopped. The ranges are then read again. */
+    private async read(ranges: Range[], goesOn: () => boolean): Promise<boolean> {
+        const byPartition = new Map(ranges.map((range) => [range.cursor.part.partition, range]));
+        const before = this.seen;
+        while (ranges.some(({ next, to }) => next < to)) {
+            if (this.seen > before && !goesOn()) {
+                this.seen = before;
+                return false;
             }
-            if (moved === 0) {
+            const came = await this.step(byPartition);
+            if (came === 0) {
                 throw new Failure("The cluster does not send these messages.");
             }
+            this.seen += came;
         }
-        if (this.isBackwards && !goesOn) {
-            this.seen -= came; // it is read again
-            return false;
-        }
-        this.found += kept.length;
-        for (const [part, from] of ranges) {
-            part.at = this.isBackwards ? from : next.get(part.partition)!;
-        }
-        return (kept.length === 0 || took(kept)) && goesOn;
+        return true;
     }
 }
 

@@ -61,7 +61,7 @@ export function deletion(erases: boolean, subject: string, ...version: string[])
     return {
         title: `${doing} ${[...version, subject].join(" of ")}`,
         text: erases
-            ? "Records that use an erased schema can no longer be decoded."
+            ? "This cannot be undone. Records that use an erased schema can no longer be decoded."
             : "Records that use a deleted schema can still be decoded.",
         doing,
         plan: true,

@@ -179,8 +179,9 @@ function actions(topic: string, facts: Topic, may: May): Child {
                 {
                     name: "before",
                     label: "Those before",
-                    value: "@-7d",
-                    hint: "@-7d, @2026-12-20T10:00, or end for all",
+                    kind: "position",
+                    value: "-7d",
+                    hint: "-7d, 2026-12-20 10:00, PARTITION=OFFSET, or latest for all.",
                 },
             ],
             words: (v) => ["topic", "trim", "--before", v.before, "--", topic],

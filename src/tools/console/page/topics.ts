@@ -5,6 +5,7 @@ import { browse } from "./browse";
 import { change } from "./change";
 import { button, h, show } from "./dom";
 import { bytes, number, short } from "./format";
+import { kept, keptLink } from "./kept";
 import { Column, empty, numbers, texts } from "./list";
 import { mirrors } from "./mirrors";
 import { address, badge, header, Page } from "./page";
@@ -97,8 +98,8 @@ function openMirrors(): void {
 
 export function topics(page: Page): void {
     const { root, signal } = page;
-    if (page.query.has("mirrors")) {
-        mirrors(page);
+    if (page.query.has("mirrors") || page.query.has("kept")) {
+        (page.query.has("kept") ? kept : mirrors)(page);
         return;
     }
     const toMirrors = h("span");
@@ -144,6 +145,7 @@ export function topics(page: Page): void {
         header(
             "Topics",
             toMirrors,
+            keptLink(),
             mayCreateTopics() && button("Create topic", add, { class: "main", "data-key": "c" }),
         ),
         body,

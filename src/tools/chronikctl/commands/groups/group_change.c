@@ -2,6 +2,7 @@
  * shows the change first, and refuses while the group has members, which would overwrite it. */
 #include "tools/admin/seek.h"
 #include "tools/chronikctl/cli/position.h"
+#include "tools/chronikctl/commands/storage/kept_space.h"
 #include "tools/admin/requests.h"
 
 #include <chronik/base/encoding.h>
@@ -244,8 +245,11 @@ void run_group_delete(struct ctl *ctl)
         groups.items[n++] = *group;
     }
     groups.n = n;
-    if (n == 0 || !ctl_require(ctl, &needed, &wire_delete_groups) ||
-        !ctl_confirm(ctl, "delete these groups with their offsets")) {
+    if (n == 0 || !ctl_require(ctl, &needed, &wire_delete_groups)) {
+        return;
+    }
+    kept_space_note_offsets(ctl);
+    if (!ctl_confirm(ctl, "delete these groups with their offsets")) {
         return;
     }
     for (size_t i = 0; i < groups.n; i++) {

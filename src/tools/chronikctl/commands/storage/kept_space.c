@@ -2,10 +2,17 @@
 #include "kept_space.h"
 
 #include "in_place.h"
+#include "tools/admin/requests.h"
 #include "tools/admin/seek.h"
 #include "tools/shell/units.h"
 
+#include <chronik/meta/config.h>
+
 enum { KEPT_SPACE_CALL_S = 5, KEPT_SPACE_NAMED = 100 /* topics in a command */ };
+enum { KEPT_SPACE_CHECKED = 10 /* topics whose grace period a plan reads */ };
+
+static const char KEPT_SPACE_NO_UNDO[] =
+    "warning: treat this as permanent, because the cluster reports no undo";
 
 static const struct describe_usage_response *
 kept_space_ask(struct ctl *ctl, int32_t node, const struct topics *topics, int64_t added_bytes)
@@ -156,11 +163,45 @@ static void kept_space_put_starts(const struct topic *topic, struct buf *starts)
     }
 }
 
+/* Warns of a topic whose own grace period replaces the usual day. */
+static void kept_space_check_delay(struct ctl *ctl, struct text topic)
+{
+    struct admin *admin = &ctl->admin;
+    struct text key = text_of("file.delete.delay.ms");
+    const struct admin_resources of = { RESOURCE_TOPIC, &topic, 1, CLIENT_ANY };
+    const struct describe_configs_response *response =
+        admin_may(admin, ACL_TOPIC, topic, ACL_DESCRIBE_CONFIGS)
+            ? admin_try(admin, admin_begin_describe_configs(admin, of, &key, 1, false))
+            : NULL;
+    int64_t ms;
+    if (response != NULL && response->n_results == 1 && response->results->n_configs == 1 &&
+        response->results->configs->config_source != CONFIG_FROM_DEFAULT &&
+        text_to_i64(response->results->configs->value, &ms) && ms < 24 * 3600 * 1000) {
+        ctl_note(ctl, "warning: %.*s has a grace period of only %s (file.delete.delay.ms)",
+                 TEXT_ARG(topic), units_time(ms, &admin->arena));
+    }
+}
+
+/* Says before the confirmation that the removal is no erasure. */
+static void kept_space_note_grace(struct ctl *ctl, const struct problem_subject *names, size_t n)
+{
+    if (n > 0 && !ctl_is_confirmed(ctl)) {
+        ctl_note(ctl, "The records are not erased at once. They can be restored during the grace "
+                      "period, by default one day, while chronikctl kept list shows them.");
+        for (size_t i = 0; i < n && i < KEPT_SPACE_CHECKED; i++) {
+            kept_space_check_delay(ctl, names[i].topic);
+        }
+    }
+}
+
 struct remedy kept_space_note_removal(struct ctl *ctl, const struct topics *topics,
                                       const int64_t *bytes, bool deletes_topics)
 {
     const struct describe_strays_response *level = admin_try(&ctl->admin, in_place_ask_level(ctl));
     if (level == NULL || !(deletes_topics ? level->restores_topics : level->hides_records)) {
+        if (!ctl_is_confirmed(ctl) && (level == NULL || deletes_topics || !level->keeps_changes)) {
+            ctl_note(ctl, "%s", KEPT_SPACE_NO_UNDO);
+        }
         return REMEDY_EMPTY;
     }
     for (int32_t i = 0; i < topics->metadata->n_brokers; i++) {
@@ -183,6 +224,7 @@ struct remedy kept_space_note_removal(struct ctl *ctl, const struct topics *topi
             }
         }
     }
+    kept_space_note_grace(ctl, names, n);
     if (n > KEPT_SPACE_NAMED) {
         names->topic = ids->topic = TEXT_NULL;
         n = 1;
@@ -204,4 +246,17 @@ struct remedy kept_space_note_removal(struct ctl *ctl, const struct topics *topi
     }
     buf_release(&starts);
     return undo;
+}
+
+void kept_space_note_offsets(struct ctl *ctl)
+{
+    if (!ctl_is_confirmed(ctl)) {
+        const struct describe_strays_response *level =
+            admin_try(&ctl->admin, in_place_ask_level(ctl));
+        ctl_note(ctl, "%s",
+                 level != NULL && level->keeps_changes
+                     ? "The offsets can be restored during the grace period, by default one day, "
+                       "while chronikctl kept list shows them."
+                     : KEPT_SPACE_NO_UNDO);
+    }
 }

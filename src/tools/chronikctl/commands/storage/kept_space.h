@@ -27,4 +27,7 @@ void kept_space_note_moves(struct ctl *ctl, const struct topics *topics, const s
 struct remedy kept_space_note_removal(struct ctl *ctl, const struct topics *topics,
                                       const int64_t *bytes, bool deletes_topics);
 
+/* Says before a confirmation whether the offsets of a deleted group can be restored. */
+void kept_space_note_offsets(struct ctl *ctl);
+
 #endif
