@@ -78,6 +78,12 @@ static void client_end(struct client_call *call, int error)
     timer_cancel(&call->timer);
     call->error = error;
     call->is_in_doubt = error != 0 && call->is_sent && !client_only_reads(call->api);
+    if (error != 0) {
+        const char *cause = client_call_error_text(call);
+        free(client->last_failure);
+        client->last_failure =
+            call->node >= 0 ? mem_sprintf("node %d: %s", call->node, cause) : mem_strdup(cause);
+    }
     list_remove(&call->client_link);
     client->n_calls--;
     if (client->is_waiting && client->n_calls == 0) {
@@ -530,6 +536,7 @@ static void client_destroy(struct client *client)
     tls_unref(client->tls);
     arena_release(&client->lookup_arena);
     free(client->name);
+    free(client->last_failure);
     free(client);
 }
 
@@ -589,6 +596,11 @@ const char *client_login_problem(const struct client *client)
         }
     }
     return client_error_text(-ENOKEY);
+}
+
+const char *client_last_failure(const struct client *client)
+{
+    return client->last_failure;
 }
 
 bool client_error_is_final(int error)

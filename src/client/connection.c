@@ -229,7 +229,8 @@ static void connection_set_ready(struct connection *c)
     c->is_open = true;
     c->is_renewing = false;
     free(c->node->known.problem);
-    c->node->known.problem = NULL;
+    free(c->node->failure);
+    c->node->known.problem = c->node->failure = NULL;
     timer_cancel(&c->opening);
     timer_cancel(&c->turn);
     list_each (it, &c->calls) {
@@ -497,6 +498,7 @@ static void connection_on_response(struct connection *c, struct client_call *cal
         return;
     }
     list_remove(&call->link);
+    c->node->known.has_answered = true;
     if (call == &c->hello) {
         connection_on_setup(c);
     } else {
@@ -582,7 +584,7 @@ static void connection_data(struct stream *stream, struct bytes data)
 static void connection_opened(struct stream *stream)
 {
     struct connection *c = stream_owner(stream);
-    c->is_connected = true;
+    c->is_connected = c->node->known.has_accepted = true;
 }
 
 void connection_drop(struct connection *c, int error)
@@ -610,6 +612,9 @@ void connection_drop(struct connection *c, int error)
     c->is_dropped = true;
     c->node->connection = NULL;
     c->node->known.error = error;
+    if (!c->is_open && error != -ECANCELED) {
+        nodes_note_failure(c->node);
+    }
     timer_cancel(&c->opening);
     timer_cancel(&c->turn);
     timer_cancel(&c->upload);
@@ -698,8 +703,11 @@ static void connection_end_turn(struct timer *timer)
         if (it != &c->hello.link && client_may_leave(container_of(it, struct client_call, link))) {
             list_remove(it);
             list_push_back(&leaving, it);
-            c->node->known.error = -ETIMEDOUT;
         }
+    }
+    if (!list_empty(&leaving) || !c->is_connected) {
+        c->node->known.error = -ETIMEDOUT;
+        nodes_note_failure(c->node);
     }
     for (struct list *link; (link = list_pop_front(&leaving)) != NULL;) {
         client_on_silence(container_of(link, struct client_call, link));
@@ -722,6 +730,7 @@ static struct connection *connection_open(struct node *node)
     struct client *client = node->client;
     struct connection *c = mem_zalloc(sizeof *c);
     c->node = node;
+    node->known.has_accepted = false;
     c->id = ++client->last_connection_id;
     c->hello.api = &wire_api_versions;
     c->hello.arena = &c->arena;

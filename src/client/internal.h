@@ -10,6 +10,7 @@ struct node {
     struct client_node known;
     struct client *client;
     struct connection *connection; /* NULL: none */
+    char *failure; /* for client_call_error_text(); NULL once a connection is ready */
 };
 
 struct client {
@@ -35,7 +36,9 @@ struct client {
     bool is_looking_up;
     bool is_served; /* a node has answered a request that a starting node would hold */
     uint64_t last_connection_id;
-    void (*on_stall)(void *arg, const char *what);
+    char *last_failure;
+    bool is_misdirected; /* CLIENT_STALL_MISDIRECTED was reported */
+    void (*on_stall)(void *arg, enum client_stall kind, const char *what);
     void *stall_arg;
     struct timer stall_timer;
 };
@@ -53,6 +56,9 @@ void nodes_learn(struct client *client, const struct metadata_response *response
 
 /* Returns NULL if there is no such node. `*ret_at` is its index. */
 struct node *nodes_find(const struct client *client, int32_t id, size_t *ret_at);
+
+/* Records that a connection has failed with `known.error` before it was ready. */
+void nodes_note_failure(struct node *node);
 void nodes_free(struct client *client);
 
 /* ---- login.c ----------------------------------------------------------------------------------*/
@@ -113,6 +119,9 @@ void lookup_discard(struct client_call *call);
 /* Starts the timer, whose callback is stall_check(), if calls are in flight. */
 void stall_watch(struct client *client);
 void stall_check(struct timer *timer);
+
+/* Reports CLIENT_STALL_MISDIRECTED if the node's failure shows that condition. */
+void stall_check_direction(const struct node *failed);
 
 /* `what` (with `partition` >= 0 a topic) has been failing since that time, and is being retried.
  * `error` KAFKA_NONE: no broker responded. */

@@ -28,7 +28,7 @@ static bool nodes_parse_one(struct client *client, struct text address)
     if (!text_to_address(address, DEFAULT_PORT, &host, &port)) {
         return false;
     }
-    nodes_add(client, -1, host, port);
+    nodes_add(client, -1, host, port)->known.is_bootstrap = true;
     return true;
 }
 
@@ -48,7 +48,8 @@ void nodes_copy(struct client *client, const struct client *from)
 {
     for (size_t i = 0; i < from->n_nodes; i++) {
         const struct client_node *known = &from->nodes[i]->known;
-        nodes_add(client, known->id, text_of(known->host), known->port);
+        nodes_add(client, known->id, text_of(known->host), known->port)->known.is_bootstrap =
+            known->is_bootstrap;
     }
     client->n_bootstrap = from->n_bootstrap;
     client->preferred = from->preferred;
@@ -72,11 +73,46 @@ const char *client_node_problem(const struct client *client, int32_t id, int err
     return node != NULL && node->known.error == error ? node->known.problem : NULL;
 }
 
+static const char *nodes_cause(const struct client_node *node)
+{
+    return node->problem != NULL ? node->problem : client_error_text(node->error);
+}
+
+void nodes_note_failure(struct node *node)
+{
+    struct buf text = { 0 };
+    buf_printf(&text, "%s", nodes_cause(&node->known));
+    if (!node->known.is_bootstrap && !client_error_is_final(node->known.error)) {
+        buf_printf(&text, " (");
+        client_node_put_address(&node->known, &text);
+        buf_printf(&text, ", from its advertised.listeners)");
+    }
+    free(node->failure);
+    node->failure = text_dup(text_part((char *)text.data, text.len));
+    buf_release(&text);
+    stall_check_direction(node);
+}
+
+void client_node_put_failure(const struct client_node *known, struct buf *out)
+{
+    const struct node *node = container_of(known, struct node, known);
+    if (node->failure != NULL && known->id >= 0 && !known->is_bootstrap) {
+        buf_printf(out, "node %d: %s", known->id, node->failure);
+    } else {
+        client_node_put_address(known, out);
+        buf_printf(out, ": %s", nodes_cause(known));
+    }
+}
+
 const char *client_call_error_text(const struct client_call *call)
 {
-    const char *problem =
-        call->client != NULL ? client_node_problem(call->client, call->node, call->error) : NULL;
-    return problem != NULL ? problem : client_error_text(call->error);
+    size_t at;
+    const struct node *node =
+        call->client != NULL && call->node >= 0 ? nodes_find(call->client, call->node, &at) : NULL;
+    if (node == NULL || node->known.error != call->error) {
+        return client_error_text(call->error);
+    }
+    return node->failure != NULL ? node->failure : nodes_cause(&node->known);
 }
 
 static void nodes_learn_one(struct client *client, const struct metadata_response_broker *broker)
@@ -104,6 +140,8 @@ static void nodes_learn_one(struct client *client, const struct metadata_respons
     } else if (unused != NULL) {
         free(unused->known.host);
         free(unused->known.problem);
+        free(unused->failure);
+        unused->failure = NULL;
         unused->known = (struct client_node){ .id = broker->node_id,
                                               .host = text_dup(broker->host),
                                               .port = (uint16_t)broker->port };
@@ -137,6 +175,7 @@ void nodes_free(struct client *client)
     for (size_t i = 0; i < client->n_nodes; i++) {
         free(client->nodes[i]->known.host);
         free(client->nodes[i]->known.problem);
+        free(client->nodes[i]->failure);
         free(client->nodes[i]);
     }
     free(client->nodes);

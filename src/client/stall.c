@@ -21,17 +21,45 @@ void client_node_put_address(const struct client_node *node, struct buf *out)
 /* Completes the sentence with the addresses that have failed, reports it, and releases it. */
 static void stall_report(struct client *client, struct buf *text)
 {
+    enum client_stall kind = CLIENT_STALL_SLOW;
     for (size_t i = 0; i < client->n_nodes; i++) {
         const struct node *node = client->nodes[i];
-        if (node->known.error != 0 && node->connection == NULL) {
+        bool is_unreachable = node->failure != NULL && !node->known.has_accepted;
+        kind = is_unreachable ? CLIENT_STALL_UNREACHABLE : kind;
+        if (is_unreachable || (node->known.error != 0 && node->connection == NULL)) {
             buf_printf(text, "; ");
-            client_node_put_address(&node->known, text);
-            buf_printf(text, ": %s", client_error_text(node->known.error));
+            client_node_put_failure(&node->known, text);
         }
     }
     buf_put_u8(text, '\0');
-    client->on_stall(client->stall_arg, (char *)text->data);
+    client->on_stall(client->stall_arg, kind, (char *)text->data);
     buf_release(text);
+}
+
+void stall_check_direction(const struct node *failed)
+{
+    struct client *client = failed->client;
+    const struct client_node *server = NULL;
+    struct buf text = { 0 };
+    for (size_t i = 0; i < client->n_nodes; i++) {
+        const struct client_node *node = &client->nodes[i]->known;
+        if (node->has_answered && node->id >= 0) {
+            return;
+        }
+        server = node->has_answered && node->is_bootstrap ? node : server;
+    }
+    if (server == NULL || failed->known.id < 0 || failed->known.has_accepted ||
+        client->is_misdirected || client->on_stall == NULL) {
+        return;
+    }
+    client->is_misdirected = true;
+    buf_printf(&text, "the bootstrap server ");
+    client_node_put_address(server, &text);
+    buf_printf(&text, " answers, but node %d cannot be reached: %s", failed->known.id,
+               failed->failure);
+    buf_put_u8(&text, '\0');
+    client->on_stall(client->stall_arg, CLIENT_STALL_MISDIRECTED, (char *)text.data);
+    buf_release(&text);
 }
 
 void stall_retrying(struct client *client, uint64_t since_ns, const char *what, int32_t partition,
@@ -40,8 +68,7 @@ void stall_retrying(struct client *client, uint64_t since_ns, const char *what, 
     struct buf text = { 0 };
     if (stall_is_due(client, since_ns, 0)) {
         buf_printf(&text, partition >= 0 ? "%s-%d" : "%s", what, partition);
-        buf_printf(&text, ": %s",
-                   error != KAFKA_NONE ? kafka_error_text(error) : "no broker responds");
+        buf_printf(&text, ": %s", error != KAFKA_NONE ? kafka_error_text(error) : "no response");
         text.len -= text.data[text.len - 1] == '.';
         stall_report(client, &text);
     }

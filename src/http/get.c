@@ -31,6 +31,7 @@ struct https_url {
 struct https_request {
     struct stream *stream;
     struct timer deadline;
+    uint64_t silence_ns;
     char *url;
     struct https_url address; /* points into `url` */
     const struct forward_route *route;
@@ -200,7 +201,7 @@ static void https_opened(struct stream *stream)
     stream_send(stream, &chain);
     chain_release(&chain);
     crypto_wipe_buf(&request);
-    timer_set_in(&get->deadline, HTTPS_S * NS_PER_S);
+    timer_set_in(&get->deadline, get->silence_ns);
 }
 
 static void https_received(struct stream *stream, struct bytes data)
@@ -225,7 +226,7 @@ static void https_received(struct stream *stream, struct bytes data)
     if (get->done == NULL) {
         stream_close(stream);
     } else {
-        timer_set_in(&get->deadline, HTTPS_S * NS_PER_S);
+        timer_set_in(&get->deadline, get->silence_ns);
     }
 }
 
@@ -257,7 +258,9 @@ static void https_closed(struct stream *stream, int error)
 static void https_timed_out(struct timer *timer)
 {
     struct https_request *get = container_of(timer, struct https_request, deadline);
-    https_fail(get, TEXT_NULL, "it has sent nothing for 10 s");
+    char *why = mem_sprintf("it has sent nothing for %g s", (double)get->silence_ns / NS_PER_S);
+    https_fail(get, TEXT_NULL, why);
+    free(why);
     stream_close(get->stream);
 }
 
@@ -286,6 +289,7 @@ struct https_request *https_send(struct loop *loop, const struct https_options *
     get->url = mem_strdup(options->url);
     check(https_parse_url(get->url, &get->address));
     get->route = route;
+    get->silence_ns = options->silence_ms > 0 ? ms_to_ns(options->silence_ms) : HTTPS_S * NS_PER_S;
     http_parser_init(&get->response, HTTP_RESPONSE, HTTPS_HEAD, options->max_bytes);
     get->done = done;
     get->arg = arg;
@@ -310,7 +314,7 @@ struct https_request *https_send(struct loop *loop, const struct https_options *
     }
     free(host);
     timer_init(&get->deadline, loop, https_timed_out);
-    timer_set_in(&get->deadline, HTTPS_S * NS_PER_S);
+    timer_set_in(&get->deadline, get->silence_ns);
     return get;
 }
 

@@ -52,6 +52,14 @@ struct client_guard {
     void *arg;
 };
 
+enum client_stall {
+    CLIENT_STALL_SLOW,
+    CLIENT_STALL_UNREACHABLE, /* an address fails meanwhile */
+    /* A bootstrap server answers, but an address that it advertises fails, and no such address has
+     * worked. This stall is reported once and without delay, as a whole sentence. */
+    CLIENT_STALL_MISDIRECTED,
+};
+
 struct client_options {
     struct text bootstrap;     /* where to begin: "host:port,…"; 9092 where no port is given */
     const char *name;          /* of the program, as brokers log it: letters, digits, '-' and '.' */
@@ -61,7 +69,7 @@ struct client_options {
 
     /* Called repeatedly while the client has been waiting for more than a second, with what it
      * waits for: "node 1 at one:9092 (connecting)". May be NULL. */
-    void (*on_stall)(void *arg, const char *what);
+    void (*on_stall)(void *arg, enum client_stall kind, const char *what);
     void *stall_arg;
 
     struct client_guard guard;
@@ -89,10 +97,16 @@ struct client_node {
     uint16_t port;
     int error;     /* how the last connection to it ended, -errno; 0: none has failed */
     char *problem; /* a sentence about TLS, Kerberos, OAuth or a wrong port; NULL: none */
+    bool is_bootstrap;
+    bool has_answered; /* on any connection */
+    bool has_accepted; /* the last connection, with its TLS handshake */
 };
 
 /* Appends "host:port". */
 void client_node_put_address(const struct client_node *node, struct buf *out);
+
+/* Appends the address of a node with an `error`, and the cause. */
+void client_node_put_failure(const struct client_node *node, struct buf *out);
 
 /* The known addresses, bootstrap addresses first. They are valid as long as the client; beyond
  * 1,024, unused ones are overwritten. */
@@ -222,8 +236,13 @@ const char *client_error_text(int error);
  * else NULL. The text is valid until the loop runs. */
 const char *client_node_problem(const struct client *client, int32_t id, int error);
 
-/* Like client_error_text(), but prefers the problem of the node that the call was for. */
+/* Like client_error_text(), but if the call's node could not be reached, names its problem and its
+ * address. The text is valid until the loop runs. */
 const char *client_call_error_text(const struct client_call *call);
+
+/* Describes the last call that has failed: "node 1: timed out". Returns NULL if no call has failed.
+ * The text is valid until the loop runs. */
+const char *client_last_failure(const struct client *client);
 
 /* Returns true if a retry cannot help: the login, the protocol or a long name was refused. */
 bool client_error_is_final(int error);

@@ -32,11 +32,12 @@ struct https_options {
     const struct forward_proxy *proxy; /* may be NULL; must outlive the request */
     const struct https_form *form;     /* is copied and posted; NULL: the method is GET */
     size_t max_bytes;                  /* of the document */
+    int64_t silence_ms;                /* after which the request times out; 0: 10 s */
 };
 
 /* Sends one request. The server's certificate must match the host and be trusted by `tls`,
- * redirects are not followed, and silence times out after 10 s. Unless the request is cancelled,
- * `done` is called exactly once, never from inside this call. */
+ * and redirects are not followed. Unless the request is cancelled, `done` is called exactly once,
+ * never from inside this call. */
 struct https_request *https_send(struct loop *loop, const struct https_options *options,
                                  https_done *done, void *arg);
 

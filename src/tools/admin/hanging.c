@@ -37,7 +37,7 @@ static struct describe_health_response *hanging_request(struct hanging_search *s
         const char *failure = "it is starting, or needs an upgrade";
         lists[i] = list != NULL ? *list : describe_health_response_default;
         if (list == NULL) {
-            failure = client_error_text(calls[i]->error);
+            failure = client_call_error_text(calls[i]);
         } else if (list->error != KAFKA_NONE) {
             failure = kafka_error_name(list->error);
         }

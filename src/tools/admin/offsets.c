@@ -2,6 +2,8 @@
 #include "offsets.h"
 #include "polling.h"
 
+#include <errno.h>
+
 enum {
     OFFSETS_GIVEN_UP = -2, /* instead of a leader's id */
     OFFSETS_SIMPLE = 1,    /* versions of ListOffsets: the oldest; with committed records; with */
@@ -17,7 +19,8 @@ struct offsets_search {
     int64_t time;
     bool is_committed;
     int64_t **found;
-    int16_t **errors; /* KAFKA_NONE: it is found */
+    int16_t **errors;           /* KAFKA_NONE: it is found */
+    struct client_call **calls; /* of the last try, for each broker; NULL: it was not asked */
 };
 
 struct client_call *offsets_request(struct admin *admin, const struct topics *topics, int32_t node,
@@ -78,7 +81,7 @@ static int16_t offsets_try(struct admin *admin, const struct offsets_search *s)
 {
     int32_t n = s->topics->metadata->n_brokers;
     int16_t error = KAFKA_NONE;
-    struct client_call **calls = arena_zalloc_array(&admin->arena, (size_t)n, sizeof *calls);
+    struct client_call **calls = s->calls;
     for (int32_t i = 0; i < n; i++) {
         calls[i] = offsets_request(admin, s->topics, s->topics->metadata->brokers[i].node_id,
                                    s->time, s->is_committed, s->errors);
@@ -116,6 +119,30 @@ bool offsets_refresh_leaders(struct admin *admin, const struct topics *topics)
     return true;
 }
 
+/* Returns the last call to the leader if that call got no response, or else NULL. */
+static const struct client_call *offsets_failed_call(const struct offsets_search *s, int32_t leader)
+{
+    for (int32_t i = 0; i < s->topics->metadata->n_brokers; i++) {
+        if (s->calls[i] != NULL && s->calls[i]->node == leader && s->calls[i]->error != 0) {
+            return s->calls[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns true if a retry has timed out after the time of all pauses. Otherwise a silent leader
+ * would cost a whole timeout for each pause. */
+static bool offsets_is_silent(const struct offsets_search *s, const struct polling *polling)
+{
+    uint64_t waited_ms = (loop_clock_ns(polling->admin->loop) - polling->since_ns) / NS_PER_MS;
+    bool is_silent = false;
+    for (int32_t i = 0; i < s->topics->metadata->n_brokers; i++) {
+        is_silent |= s->calls[i] != NULL && s->calls[i]->error == -ETIMEDOUT;
+    }
+    return is_silent && polling->n_paused > 0 &&
+           waited_ms >= (uint64_t)polling->rule.n_pauses * polling->rule.pause_ms;
+}
+
 /* Reports each partition once, however often it is looked up. */
 static void offsets_report_missing(struct admin *admin, const struct offsets_search *s)
 {
@@ -123,11 +150,19 @@ static void offsets_report_missing(struct admin *admin, const struct offsets_sea
         const struct topic *topic = &s->topics->items[i];
         for (int32_t p = 0; p < topic->metadata->n_partitions; p++) {
             if (s->errors[i][p] != KAFKA_NONE) {
+                int32_t *leader = &topic->metadata->partitions[p].leader_id;
+                const struct client_call *failed = offsets_failed_call(s, *leader);
+                struct text cause = TEXT_NULL;
+                if (failed != NULL) {
+                    s->errors[i][p] = KAFKA_NETWORK_EXCEPTION;
+                    cause = arena_printf(&admin->arena, "node %d: %s", *leader,
+                                         client_call_error_text(failed));
+                }
                 s->found[i][p] = OFFSETS_UNKNOWN;
-                topic->metadata->partitions[p].leader_id = OFFSETS_GIVEN_UP;
+                *leader = OFFSETS_GIVEN_UP;
                 admin_refused(admin, "partition",
                               arena_printf(&admin->arena, "%s-%d", topic->name, p), s->errors[i][p],
-                              TEXT_NULL);
+                              cause);
             }
         }
     }
@@ -142,6 +177,8 @@ int64_t **offsets_at(struct admin *admin, const struct topics *topics, int64_t t
         .is_committed = is_committed,
         .found = arena_zalloc_array(&admin->arena, topics->n, sizeof(int64_t *)),
         .errors = arena_zalloc_array(&admin->arena, topics->n, sizeof(int16_t *)),
+        .calls = arena_zalloc_array(&admin->arena, (size_t)topics->metadata->n_brokers,
+                                    sizeof(struct client_call *)),
     };
     for (size_t i = 0; i < topics->n; i++) {
         size_t n = (size_t)topics->items[i].metadata->n_partitions;
@@ -154,7 +191,8 @@ int64_t **offsets_at(struct admin *admin, const struct topics *topics, int64_t t
         }
     }
     struct polling polling = polling_begin(admin, OFFSETS_POLLING);
-    while (offsets_try(admin, &s) != KAFKA_NONE && polling_pause(&polling)) {
+    while (offsets_try(admin, &s) != KAFKA_NONE && !offsets_is_silent(&s, &polling) &&
+           polling_pause(&polling)) {
         offsets_refresh_leaders(admin, topics);
     }
     offsets_report_missing(admin, &s);

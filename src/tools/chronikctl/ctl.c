@@ -13,7 +13,6 @@
 enum {
     TIMEOUT_MS = 10000,
     CTL_WATCH_MS = 2000,
-    CTL_STALL_REPEAT_MS = 10000,
 };
 
 /* ---- messages ---------------------------------------------------------------------------------*/
@@ -162,15 +161,13 @@ bool ctl_is_named(const struct ctl *ctl, struct text name)
 
 /* ---- running a command ------------------------------------------------------------------------*/
 
-static void ctl_stalled(void *arg, const char *what)
+static void ctl_stalled(void *arg, enum client_stall kind, const char *what)
 {
     struct ctl *ctl = container_of((struct shell *)arg, struct ctl, shell);
-    uint64_t now_ns = loop_now_ns(ctl->admin.loop);
-    if (ctl->on_stall != NULL) {
+    if (ctl->on_stall == NULL) {
+        shell_note_stall(&ctl->shell, kind, what);
+    } else if (kind != CLIENT_STALL_MISDIRECTED) {
         ctl->on_stall(ctl->stall_arg, what);
-    } else if (ctl->shell.errors == NULL && now_ns >= ctl->stall_quiet_until_ns) {
-        ctl->stall_quiet_until_ns = now_ns + CTL_STALL_REPEAT_MS * NS_PER_MS;
-        ctl_note(ctl, "waiting for %s", what);
     }
 }
 
@@ -289,6 +286,7 @@ void ctl_init(struct ctl *ctl, const struct platform *platform, const struct fro
     shell_init(&ctl->shell, platform, &ctl->admin);
     ctl->shell.on_refusal = ctl_put_refusal;
     ctl->shell.on_stall = ctl_stalled;
+    ctl->shell.offers_timeout = true;
 }
 
 void ctl_release(struct ctl *ctl)

@@ -20,7 +20,6 @@ struct ctl {
     /* Shows what the command is waiting for; NULL: as a line on standard error. */
     void (*on_stall)(void *arg, const char *what);
     void *stall_arg;
-    uint64_t stall_quiet_until_ns; /* limits how often that line is printed */
 };
 
 /* Short forms for commands. */

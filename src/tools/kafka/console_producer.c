@@ -193,4 +193,5 @@ const struct kafka_tool kafka_console_producer = {
     .text = "Sends each line of standard input to a topic.",
     .options = CONSOLE_PRODUCER_OPTIONS,
     .run = console_producer_run,
+    .has_own_timeout = true,
 };

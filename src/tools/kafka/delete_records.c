@@ -19,12 +19,16 @@ static void delete_records_of(struct kafka *k, const struct topics *topics, cons
     const struct admin_offset below = { name, index,
                                         kafka_json_number(json_object_get(from, "offset"), -1) };
     int16_t error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    struct text cause = TEXT_NULL;
     buf_printf(out, "partition: %.*s-%d\t", TEXT_ARG(name), index);
     if (topic != NULL && index >= 0 && index < topic->metadata->n_partitions) {
         int32_t leader = topic->metadata->partitions[index].leader_id;
         const struct delete_records_response *response =
             leader >= 0 ? admin_delete_records(&k->admin, leader, &below, 1) : NULL;
-        error = KAFKA_LEADER_NOT_AVAILABLE;
+        error = leader >= 0 ? KAFKA_NETWORK_EXCEPTION : KAFKA_LEADER_NOT_AVAILABLE;
+        if (leader >= 0 && response == NULL) {
+            cause = text_of(client_last_failure(k->admin.client));
+        }
         if (response != NULL && response->n_topics == 1 && response->topics->n_partitions == 1) {
             error = response->topics->partitions->error;
             if (error == KAFKA_NONE) {
@@ -34,7 +38,7 @@ static void delete_records_of(struct kafka *k, const struct topics *topics, cons
         }
     }
     if (error != KAFKA_NONE) {
-        buf_printf(out, "error: %.*s\n", TEXT_ARG(kafka_exception(k, error, TEXT_NULL)));
+        buf_printf(out, "error: %.*s\n", TEXT_ARG(kafka_exception(k, error, cause)));
     }
 }
 

@@ -240,4 +240,5 @@ const struct kafka_tool kafka_consumer_perf_test = {
     .text = "Measures the throughput of a consumer.",
     .options = CONSUMER_PERF_OPTIONS,
     .run = consumer_perf_run,
+    .has_own_timeout = true,
 };

@@ -160,6 +160,14 @@ static void kafka_on_failure(struct shell *shell, const char *why)
     k->code = k->tool->fails_with_0 ? k->code : CTL_FAILED;
 }
 
+/* Like Kafka's tools, the scripts warn of unreachable addresses, but not of slow responses. */
+static void kafka_stalled(void *shell, enum client_stall kind, const char *what)
+{
+    if (kind != CLIENT_STALL_SLOW) {
+        shell_note_stall(shell, kind, what);
+    }
+}
+
 void kafka_failed(struct kafka *k, const char *fmt, ...)
 {
     char *text;
@@ -433,27 +441,17 @@ const char *kafka_command(struct kafka *k, const char *choices)
 
 /* ---- running a command ------------------------------------------------------------------------*/
 
-/* The time limit of a request: --timeout, for tools that take it. */
-static int64_t kafka_timeout_ms(struct kafka *k)
-{
-    for (size_t i = 0; i < k->n_given; i++) {
-        int64_t ms;
-        if (strcmp(k->given[i].option->name, "timeout") == 0 &&
-            text_to_i64(text_of(k->given[i].value), &ms) && ms > 0) {
-            return ms;
-        }
-    }
-    return KAFKA_TIMEOUT_MS;
-}
-
 bool kafka_connect_to(struct kafka *k, const char *brokers, const char *config)
 {
     const struct cluster_choice cluster = {
         .brokers = brokers,
         .file = config != NULL ? config : kafka_value(k, "command-config"),
     };
+    k->shell.offers_timeout =
+        kafka_match(k, text_of("timeout")) != NULL && !k->tool->has_own_timeout;
+    int64_t timeout_ms = k->shell.offers_timeout ? kafka_number(k, "timeout", 0) : 0;
     k->admin.change_timeout_ms = KAFKA_TIMEOUT_MS;
-    return shell_connect(&k->shell, &cluster, kafka_timeout_ms(k));
+    return shell_connect(&k->shell, &cluster, timeout_ms > 0 ? timeout_ms : KAFKA_TIMEOUT_MS);
 }
 
 bool kafka_connect(struct kafka *k)
@@ -502,6 +500,7 @@ static int kafka_main(const struct platform *platform, const char *script, struc
     }
     shell_init(&k.shell, platform, &k.admin);
     k.shell.on_failure = kafka_on_failure;
+    k.shell.on_stall = kafka_stalled;
     if (k.tool != NULL) {
         kafka_begin(&k);
         kafka_flush(&k);

@@ -53,7 +53,8 @@ struct kafka_tool {
 
     /* Prints why the command failed; NULL: the sentence alone, on standard error. */
     void (*on_failure)(struct kafka *k, const char *why);
-    bool fails_with_0; /* the tool ends with 0 even then */
+    bool fails_with_0;    /* the tool ends with 0 even then */
+    bool has_own_timeout; /* its --timeout is not the time limit of a request */
 };
 
 struct kafka {

@@ -436,12 +436,14 @@ bool profile_read(struct shell *shell, const struct cluster_choice *choice,
     const char *variable = profile_variable(shell, "CHRONIK_BROKERS");
     to->bootstrap = text_of(variable != NULL ? variable : PROFILE_BOOTSTRAP);
     shell->protocol = text_of("PLAINTEXT");
+    shell->origin = variable != NULL ? "$CHRONIK_BROKERS" : "the default";
     if (!profile_find(shell, choice, variable != NULL, &path) ||
         (path != NULL && !profile_load(shell, path, choice->content, to))) {
         return false;
     }
     if (given != NULL) {
         to->bootstrap = text_of(given);
+        shell->origin = "--bootstrap-server";
     } else if (to->bootstrap.len == 0 && variable != NULL) {
         to->bootstrap = text_of(variable);
     } else if (to->bootstrap.len == 0) {
@@ -451,7 +453,10 @@ bool profile_read(struct shell *shell, const struct cluster_choice *choice,
             "HOST:PORT here",
             path);
         return false;
+    } else if (path != NULL) {
+        shell->origin = arena_printf(&shell->line, "bootstrap.servers in %s", path).data;
     }
+    shell->file = path;
     shell->bootstrap = to->bootstrap;
     return true;
 }

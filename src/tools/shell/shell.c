@@ -3,6 +3,7 @@
 
 #include "profile.h"
 #include "tools/shell/schemas/decoder.h"
+#include "units.h"
 
 #include <chronik/io/kerberos.h>
 #include <chronik/sasl/oauth.h>
@@ -11,7 +12,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { SHELL_INTERRUPT_MS = 1500 }; /* to clean up after Ctrl-C */
+enum {
+    SHELL_INTERRUPT_MS = 1500, /* to clean up after Ctrl-C */
+    SHELL_STALL_REPEAT_MS = 10000,
+};
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 
@@ -50,6 +54,20 @@ void shell_note(struct shell *shell, const char *fmt, ...)
     va_end(args);
 }
 
+void shell_note_stall(struct shell *shell, enum client_stall kind, const char *what)
+{
+    uint64_t now_ns = loop_now_ns(shell->admin->loop);
+    if (shell->errors != NULL) {
+        return;
+    }
+    if (kind == CLIENT_STALL_MISDIRECTED) {
+        shell_note(shell, "warning: %s", what);
+    } else if (now_ns >= shell->stall_quiet_until_ns) {
+        shell->stall_quiet_until_ns = now_ns + SHELL_STALL_REPEAT_MS * NS_PER_MS;
+        shell_note(shell, "waiting for %s", what);
+    }
+}
+
 void shell_fail(struct shell *shell, enum ctl_code code, const char *fmt, ...)
 {
     va_list args;
@@ -86,6 +104,9 @@ static void shell_note_denial(struct shell *shell, const char *what, struct text
 void shell_refused(struct shell *shell, const char *what, struct text name, int16_t error,
                    struct text message)
 {
+    if (error == KAFKA_NETWORK_EXCEPTION && message.len == 0 && shell->admin->client != NULL) {
+        message = text_of(client_last_failure(shell->admin->client));
+    }
     struct text why = message.len > 0 ? message : text_of(kafka_error_text(error));
     if (shell->on_refusal != NULL) {
         shell->on_refusal(shell, what, name, kafka_error_name(error), why);
@@ -101,49 +122,65 @@ void shell_refused(struct shell *shell, const char *what, struct text name, int1
     shell_note_denial(shell, what, name, error);
 }
 
-/* No address could be reached: printed once, with each of them. */
+/* Returns what else was observed at a failed address, and what to check there. */
+static const char *shell_explain_address(const struct shell *shell, const struct client_node *node)
+{
+    if (node->error == -ETIMEDOUT && !node->has_accepted) {
+        return shell->tls != NULL ? "; connecting and the TLS handshake did not finish"
+                                  : "; the attempt to connect got no reply";
+    }
+    if (node->error == -ETIMEDOUT) {
+        return node->has_answered
+                   ? "; it has answered before, but not the last request"
+                   : "; it accepts connections, but answers nothing: check that the node is not "
+                     "paused, and that this is a port for clients, not the HTTP port";
+    }
+    if (node->error == -ECONNRESET && !shell->has_login) {
+        return "; it may need a login (--command-config FILE), or have reached its limit of "
+               "connections";
+    }
+    return node->error == -EPROTO && shell->tls == NULL && node->problem == NULL
+               ? ": for that --command-config FILE"
+               : "";
+}
+
+/* Reports once that the call's addresses cannot be reached, with the cause for each address. */
 static void shell_fail_unreachable(struct shell *shell)
 {
     const struct client_node *node;
     struct buf text = { 0 }, known = { 0 };
-    bool answers = false, is_silent = false;
+    bool has_server = false, has_failed_server = false, is_silent = false, all_refuse = true;
     if (shell->reported_unreachable) {
         return;
     }
     shell->reported_unreachable = true;
-    bool guesses = shell->is_quiet || shell->explain_unreachable == NULL ||
+    bool advises = shell->is_quiet || shell->explain_unreachable == NULL ||
                    !shell->explain_unreachable(shell, &known);
     for (size_t i = 0; (node = client_node_at(shell->admin->client, i)) != NULL; i++) {
+        has_server |= node->has_answered && node->error == 0;
         if (node->error != 0) {
-            is_silent = is_silent || node->error == -ETIMEDOUT;
-            answers = answers || node->problem != NULL || node->error == -EPROTO ||
-                      node->error == -ECONNRESET;
+            has_failed_server |= node->is_bootstrap;
+            is_silent |= node->error == -ETIMEDOUT;
+            all_refuse &= node->error == -ECONNREFUSED;
             buf_printf(&text, "\n  ");
-            client_node_put_address(node, &text);
-            buf_printf(&text, ": %s",
-                       node->problem != NULL ? node->problem : client_error_text(node->error));
-            if (guesses && node->error == -ECONNRESET && !shell->has_login) {
-                buf_printf(&text, "; it may need a login (--command-config FILE), or have reached "
-                                  "its limit of connections");
-            }
-            if (guesses && node->error == -ETIMEDOUT && node->id < 0) {
-                buf_printf(&text, "; check that this is a port for clients, not the HTTP port");
-            }
-            if (node->error == -EPROTO && shell->tls == NULL && node->problem == NULL) {
-                buf_printf(&text, ": for that --command-config FILE");
-            }
+            client_node_put_failure(node, &text);
+            buf_printf(&text, "%s", advises ? shell_explain_address(shell, node) : "");
         }
     }
-    if (guesses && !answers && is_silent) {
-        buf_printf(&text, "\nThe broker may be starting or overloaded, or a firewall drops the "
-                          "packets; --timeout waits longer");
-    } else if (guesses && !answers) {
+    if (advises && has_failed_server && shell->origin != NULL) {
+        buf_printf(&text, "\nThe bootstrap address comes from %s.", shell->origin);
+    }
+    if (advises && is_silent && shell->offers_timeout) {
+        buf_printf(&text, "\nA request may take %s; --timeout waits longer",
+                   units_time(shell->timeout_ms, &shell->line));
+    } else if (advises && all_refuse && !has_server) {
         buf_printf(&text, "\nStart one (systemctl start chronikd), or name another: "
                           "--bootstrap-server HOST:PORT");
     }
     buf_put(&text, known.data, known.len);
-    shell_fail(shell, CTL_UNREACHABLE, "no broker can be reached%.*s", (int)text.len,
-               (char *)text.data);
+    shell_fail(shell, CTL_UNREACHABLE, "%s%.*s",
+               has_server ? "a node that is needed cannot be reached" : "no broker can be reached",
+               (int)text.len, (char *)text.data);
     buf_release(&known);
     buf_release(&text);
 }
@@ -168,9 +205,10 @@ static void shell_fail_call(struct shell *shell, const struct client_call *call)
         shell_fail(shell, CTL_FAILED, "node %d: %s; chronikctl status says more", call->node,
                    client_call_error_text(call));
     } else if (call->error == -EACCES || call->error == -EOPNOTSUPP) {
-        shell_fail(shell, CTL_DENIED,
-                   "%s: check user, password and sasl.mechanism in the file of --command-config",
-                   client_call_error_text(call));
+        shell_fail(shell, CTL_DENIED, "%s: check %ssasl.mechanism in %s",
+                   client_call_error_text(call),
+                   call->error == -EACCES ? "user, password and " : "",
+                   shell->file != NULL ? shell->file : "the file of --command-config");
     } else if (call->error == -EPROTONOSUPPORT || call->error == -EMSGSIZE ||
                call->error == -ENODATA) {
         shell_fail(shell, CTL_FAILED, "the request failed: %s", client_error_text(call->error));
@@ -288,6 +326,11 @@ void shell_connect_again(struct shell *shell, struct admin *admin)
         .timeout_ms = shell->timeout_ms,
     };
     check(admin_connect(admin, &options) == 0);
+}
+
+unsigned shell_retry_ms(const struct shell *shell, unsigned usual_ms)
+{
+    return (unsigned)min_i64(max_i64(usual_ms, shell->admin->patience_ms), UINT32_MAX);
 }
 
 void shell_flush(struct shell *shell)

@@ -82,12 +82,16 @@ struct shell {
     struct shell_interrupt interrupt;
     struct shell_denial denial;
     unsigned timeout_ms;            /* of a request */
+    bool offers_timeout;            /* --timeout sets `timeout_ms` */
+    uint64_t stall_quiet_until_ns;  /* limits how often shell_note_stall() prints */
     struct schema_decoder *decoder; /* NULL until decoder_of() */
 
     /* From the profile. */
     const char *profile;  /* its name; NULL: none is used */
     struct text settings; /* the contents of --command-config or of the profile; null: none */
     struct text bootstrap;
+    const char *origin;              /* of `bootstrap`: "$CHRONIK_BROKERS"; NULL: unknown */
+    const char *file;                /* that `settings` come from; NULL: none, or unknown */
     struct text protocol;            /* "SASL_SSL" */
     struct tls *tls;                 /* NULL: plaintext */
     struct text trust[TLS_SETTINGS]; /* the TLS settings of --command-config */
@@ -108,7 +112,7 @@ struct shell {
     bool (*explain_unreachable)(struct shell *shell, struct buf *out);
 
     /* As in struct client_options, with the shell as its argument. */
-    void (*on_stall)(void *shell, const char *what);
+    void (*on_stall)(void *shell, enum client_stall kind, const char *what);
 };
 
 /* These initialise and release `admin`, too. */
@@ -127,6 +131,9 @@ bool shell_connect(struct shell *shell, const struct cluster_choice *choice, int
 /* Connects `admin` to the cluster of a shell that was connected before, with the same login. */
 void shell_connect_again(struct shell *shell, struct admin *admin);
 
+/* Returns how long a producer or a consumer retries: `usual_ms`, or a longer --timeout. */
+unsigned shell_retry_ms(const struct shell *shell, unsigned usual_ms);
+
 /* Prints `out`. */
 void shell_flush(struct shell *shell);
 
@@ -144,12 +151,15 @@ void shell_on_interrupt(struct shell *shell, void (*stop)(void *arg), void *arg,
  * becomes '?', unless the format has a line break of its own. */
 void shell_note(struct shell *shell, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
+/* Prints what the client waits for, at most every ten seconds. */
+void shell_note_stall(struct shell *shell, enum client_stall kind, const char *what);
+
 /* Reports a failure. The first one sets the exit code. */
 void shell_fail(struct shell *shell, enum ctl_code code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* The cluster has refused one thing: "topic", its name, and the broker's own words if it has
- * any. */
+ * any. KAFKA_NETWORK_EXCEPTION without words stands for the client's last failed call. */
 void shell_refused(struct shell *shell, const char *what, struct text name, int16_t error,
                    struct text message);
 

@@ -289,7 +289,7 @@ static bool consume_begin(struct consume *c, const char *const *names)
         .is_committed = c->is_committed,
         .is_growing = !c->span.has_end && c->group == NULL && c->partition < 0,
         .retries_forever = !c->span.has_end && c->idle_ms == 0,
-        .timeout_ms = CONSUME_TIMEOUT_MS,
+        .timeout_ms = shell_retry_ms(c->shell, CONSUME_TIMEOUT_MS),
         .memory = c->memory,
     };
     c->reader =

@@ -276,7 +276,8 @@ static void share_send_acks(struct share_consumer *s, struct share_leader *leade
         s->heartbeat_ns = 0;
         shell_note(s->c->shell,
                    "an acknowledgement failed, so its records may be delivered again: %s",
-                   kafka_error_text(error));
+                   response == NULL ? client_last_failure(s->c->shell->admin->client)
+                                    : kafka_error_text(error));
     }
 }
 

@@ -40,8 +40,11 @@ static void write_failed(void *owner, int32_t partition, enum kafka_error error,
 {
     struct writing *w = owner;
     (void)partition;
+    const char *cause = problem != 0 ? client_last_failure(w->shell->admin->client) : NULL;
     shell_fail(w->shell, CTL_FAILED, "%s: records were not written: %s", w->topic,
-               problem != 0 ? client_error_text(problem) : kafka_error_text(error));
+               cause != NULL  ? cause
+               : problem != 0 ? client_error_text(problem)
+                              : kafka_error_text(error));
     write_done(owner);
 }
 
@@ -55,9 +58,9 @@ bool write_records(struct shell *shell, const char *topic, const struct producer
         .done = write_done,
         .failed = write_failed,
     };
-    const struct producer_options options = { .acks = -1,
-                                              .memory = WRITE_MEMORY,
-                                              .timeout_ms = WRITE_TIMEOUT_MS };
+    const struct producer_options options = {
+        .acks = -1, .memory = WRITE_MEMORY, .timeout_ms = shell_retry_ms(shell, WRITE_TIMEOUT_MS)
+    };
     struct writing w = { .shell = shell, .topic = topic };
     struct producer *producer = producer_new(shell->admin->client, topic, &options, &HANDLER, &w);
     for (size_t i = 0; i < n && !w.is_over;) {

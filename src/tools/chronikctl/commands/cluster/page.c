@@ -53,6 +53,7 @@ struct page page_get(struct ctl *ctl, const char *host, uint16_t port, const cha
         .url = url,
         .proxy = profile_proxy_in(&ctl->shell, ctl->shell.settings, &why),
         .max_bytes = PAGE_MAX,
+        .silence_ms = ctl->admin.patience_ms,
     };
     if (options.proxy == NULL) {
         return (struct page){ .problem = why.data };

@@ -6,6 +6,7 @@
 
 #include <chronik/meta/acl.h>
 #include <chronik/meta/features.h>
+#include <errno.h>
 
 enum {
     DISK_FULL = 95,    /* % */
@@ -66,6 +67,47 @@ static bool status_note_shared_address(struct status *s, const struct node_view 
     return is_shared;
 }
 
+/* Returns true if the node answers at the bootstrap address. A node checks the ids in ApiVersions
+ * (KIP-1242), unless it is starting, and then it has no finalized features. */
+static bool status_answers_at_bootstrap(struct status *s, const struct node_view *node)
+{
+    enum { NODE_ID_SINCE = 5 };
+    const struct api_versions_request request = {
+        .client_software_name = text_of(ADMIN_CLIENT_NAME),
+        .client_software_version = text_of(CHRONIK_VERSION),
+        .cluster_id = s->view.cluster_id,
+        .node_id = node->id,
+    };
+    struct admin *admin = &s->ctl->admin;
+    const struct client_call *call =
+        admin_begin(admin, &wire_api_versions, NODE_ID_SINCE, CLIENT_ANY, &request);
+    const struct api_versions_response *response = admin_try(admin, call);
+    return response != NULL && response->error == KAFKA_NONE &&
+           response->n_finalized_features > 0 && call->from != node->id;
+}
+
+static void status_note_unreachable(struct status *s, const struct node_view *node)
+{
+    struct admin *admin = &s->ctl->admin;
+    bool is_misadvertised = node->error != -ECONNRESET && status_answers_at_bootstrap(s, node);
+    const char *cause = client_node_problem(admin->client, node->id, node->error);
+    buf_printf(&s->what, "; unreachable from here: ");
+    cluster_view_put_node(node, &s->what);
+    buf_printf(&s->what, ": %s%s", cause != NULL ? cause : client_error_text(node->error),
+               is_misadvertised ? ", although the node answers at the bootstrap address" : "");
+    status_name_led(s, node->id);
+    if (cause != NULL) {
+        status_find(s, PROBLEM_NODE_UNREACHABLE, node->id)->advice =
+            advice_of(ADVICE_CORRECT_LISTENER, &admin->arena);
+    } else if (is_misadvertised || (node->error == -EADDRNOTAVAIL && s->view.controller >= 0)) {
+        status_find(s, PROBLEM_NODE_UNREACHABLE, node->id)->advice =
+            advice_of(ADVICE_ADVERTISE_REACHABLE, &admin->arena);
+    } else { /* without a controller, a node that has stopped is not fenced */
+        status_find(s, s->view.controller < 0 ? PROBLEM_NODE_OFFLINE : PROBLEM_NODE_UNREACHABLE,
+                    node->id);
+    }
+}
+
 void status_check_nodes(struct status *s)
 {
     int64_t offline = 0, removed = 0, unreachable = 0, unfenced = 0, n_replicas = 0;
@@ -95,20 +137,7 @@ void status_check_nodes(struct status *s)
                 advice_of(ADVICE_SEPARATE_ADDRESSES, &s->ctl->admin.arena);
             unreachable++;
         } else if (node->error != 0) {
-            const char *cause = client_node_problem(s->ctl->admin.client, node->id, node->error);
-            buf_printf(&s->what, "; unreachable from here: ");
-            cluster_view_put_node(node, &s->what);
-            buf_printf(&s->what, ": %s", cause != NULL ? cause : client_error_text(node->error));
-            status_name_led(s, node->id);
-            /* Without a controller, a node that has stopped is not fenced. */
-            if (cause != NULL) {
-                status_find(s, PROBLEM_NODE_UNREACHABLE, node->id)->advice =
-                    advice_of(ADVICE_CORRECT_LISTENER, &s->ctl->admin.arena);
-            } else {
-                status_find(
-                    s, s->view.controller < 0 ? PROBLEM_NODE_OFFLINE : PROBLEM_NODE_UNREACHABLE,
-                    node->id);
-            }
+            status_note_unreachable(s, node);
             unreachable++;
         }
     }

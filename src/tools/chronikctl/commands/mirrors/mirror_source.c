@@ -41,9 +41,7 @@ static void source_fail_call(struct mirror_source *source, const struct client_c
     for (size_t i = 0; (node = client_node_at(source->admin.client, i)) != NULL; i++) {
         if (node->error != 0 && (call->node < 0 || call->node == node->id)) {
             buf_printf(&nodes, "\n  ");
-            client_node_put_address(node, &nodes);
-            buf_printf(&nodes, ": %s",
-                       node->problem != NULL ? node->problem : client_error_text(node->error));
+            client_node_put_failure(node, &nodes);
         }
     }
     if (nodes.len == 0) {

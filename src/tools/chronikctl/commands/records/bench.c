@@ -31,7 +31,8 @@ static bool bench_options(struct ctl *ctl, struct producer_options *options, siz
 {
     int32_t size = args_number(&ctl->args, FLAG_SIZE, BENCH_SIZE);
     *options =
-        (struct producer_options){ .memory = flags_memory(ctl), .timeout_ms = BENCH_TIMEOUT_MS };
+        (struct producer_options){ .memory = flags_memory(ctl),
+                                   .timeout_ms = shell_retry_ms(&ctl->shell, BENCH_TIMEOUT_MS) };
     *ret_size = (size_t)size;
     if (size > BENCH_SIZE_MOST) {
         ctl_fail(ctl, CTL_USAGE, "--size %d: records of up to %d bytes can be made", size,

@@ -223,7 +223,7 @@ void run_produce(struct ctl *ctl)
         .topic = args->names[0],
         .options = { .memory = flags_memory(ctl),
                      .linger_ms = 5,
-                     .timeout_ms = PRODUCE_TIMEOUT_MS },
+                     .timeout_ms = shell_retry_ms(&ctl->shell, PRODUCE_TIMEOUT_MS) },
         .skips_blank = true,
         .take = has_json ? records_take_json : records_take_formatted,
         .arg = &format,
