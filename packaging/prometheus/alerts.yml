@@ -235,13 +235,53 @@ groups:
       description: "The log of the node says why it has no certificate."
       runbook: docs/operate/troubleshooting.md#a-certificate-is-missing-or-ends
   - alert: ChronikdGroupStands
-    for: 15m
+    for: 10m
     labels: {severity: warning}
-    expr: "sum by (job, consumergroup, topic) (delta(kafka_consumergroup_lag_sum{job=\"chronikd\"}[15m])) > 0 and sum by (job, consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum{job=\"chronikd\"}[15m])) == 0"
+    expr: "sum by (job, consumergroup, topic, verdict) (chronikd_consumergroup_partitions{job=\"chronikd\",warning=\"true\",verdict=~\"stalled|never-committed\"}) > 0"
     annotations:
-      summary: "Group {{$labels.consumergroup}} commits nothing, while records come to {{$labels.topic}}"
-      description: "chronikctl group describe shows its members, if there are any."
+      summary: "Group {{$labels.consumergroup}} commits nothing in {{$value}} partitions of {{$labels.topic}}, while records wait"
+      description: "chronikctl group describe names the member, the record, and how to skip it."
       runbook: docs/operate/troubleshooting.md#a-group-lags
+  - alert: ChronikdGroupFallsBehind
+    for: 10m
+    labels: {severity: warning}
+    expr: "sum by (job, consumergroup, topic, verdict) (chronikd_consumergroup_partitions{job=\"chronikd\",warning=\"true\",verdict=~\"falling-behind\"}) > 0"
+    annotations:
+      summary: "The lag of group {{$labels.consumergroup}} in {{$labels.topic}} keeps growing"
+      description: "Speed up its consumers, or start more of them."
+      runbook: docs/operate/troubleshooting.md#a-group-lags
+  - alert: ChronikdGroupRewound
+    for: 1m
+    labels: {severity: warning}
+    expr: "sum by (job, consumergroup, topic, verdict) (chronikd_consumergroup_partitions{job=\"chronikd\",warning=\"true\",verdict=~\"rewound\"}) > 0"
+    annotations:
+      summary: "Group {{$labels.consumergroup}} reads records of {{$labels.topic}} again"
+      description: "If that is not intended, chronikctl group describe names the offset that it had reached."
+      runbook: docs/operate/troubleshooting.md#a-group-lags
+  - alert: ChronikdGroupSkipsRecords
+    for: 1m
+    labels: {severity: warning}
+    expr: "sum by (job, consumergroup, topic, verdict) (chronikd_consumergroup_partitions{job=\"chronikd\",warning=\"true\",verdict=~\"below-start|beyond-end\"}) > 0"
+    annotations:
+      summary: "Offsets of group {{$labels.consumergroup}} lie outside {{$labels.topic}}: it misses records"
+      description: "chronikctl group describe names the partitions, and the next step."
+      runbook: docs/operate/troubleshooting.md#a-group-lags
+  - alert: ChronikdGroupNearsRetention
+    for: 5m
+    labels: {severity: warning}
+    expr: "sum by (job, consumergroup, topic) (chronikd_consumergroup_expiring_partitions{job=\"chronikd\"}) > 0"
+    annotations:
+      summary: "The retention of {{$labels.topic}} will soon delete records that group {{$labels.consumergroup}} has not read"
+      description: "Let the consumers catch up, or raise the retention. Ordinary expiry cannot be undone."
+      runbook: docs/operate/troubleshooting.md#a-group-lags
+  - alert: ChronikdGroupRebalances
+    for: 5m
+    labels: {severity: warning}
+    expr: "max by (job, consumergroup) (chronikd_consumergroup_recent_rebalances{job=\"chronikd\",warning=\"true\"}) > 0"
+    annotations:
+      summary: "Group {{$labels.consumergroup}} has rebalanced {{$value}} times in ten minutes"
+      description: "chronikctl group describe names the last member that left, and the cause."
+      runbook: docs/operate/groups.md#why-a-group-rebalanced
   - alert: ChronikdTransactionHangs
     for: 1m
     labels: {severity: warning}

@@ -2,8 +2,8 @@ chronik_layer(base
   SOURCES account.c arena.c base64.c blob.c budget.c bytes.c crc32c.c diag.c diag_lines.c
           encoding.c fingerprints.c foreign_protocol.c heap.c health_checks.c hex.c holders.c
           json_scan.c json_write.c map.c mem.c metric.c node_plan.c pattern.c pem.c problem.c
-          properties.c refusal.c remedy.c slots.c random.c states.c text.c uuid.c varint.c
-          version.c
+          progress.c properties.c refusal.c remedy.c slots.c random.c states.c text.c uuid.c
+          varint.c version.c
   LIBRARIES PkgConfig::ISAL m)
 
 # Looked up at each build; the header changes with the version alone.

@@ -52,6 +52,10 @@ chronik_layer(coord
     groups/lag_times.c
     groups/name_set.c
     groups/offsets.c
+    groups/progress/assigned.c
+    groups/progress/monitor.c
+    groups/progress/survey.c
+    groups/progress/tracks.c
     groups/readers.c
     groups/share/assign_simple.c
     groups/share/share_fanout.c

@@ -6,6 +6,8 @@
 #include "shard.h"
 #include "share_state/share_coordinator.h"
 
+#include <chronik/coord/fetch_runs.h>
+#include <chronik/coord/group_survey.h>
 #include <chronik/coord/registry_client.h>
 #include <chronik/coord/share_fetch.h>
 #include <chronik/coord/transactions.h>
@@ -373,6 +375,10 @@ void coord_start(struct coord *coord, struct meta *meta)
     coord->calls.node_id = coord->replicas->node_id;
     producer_ids_start(&coord->producer_ids, meta);
     coord->shares = share_manager_new(coord);
+    const struct config_layers file = { .file = coord->file };
+    coord->stall_ns = ms_to_ns(config_number(&file, SETTING_CHRONIK_GROUP_STALL_MS));
+    coord->fetch_runs = mem_zalloc_array(FETCH_RUNS, sizeof *coord->fetch_runs);
+    coord->work.monitor = group_monitor_new(coord);
     coord_follow_listeners(coord);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         const struct image_topic *topic = coord_find_topic(coord, kind);
@@ -387,6 +393,10 @@ void coord_stop(struct coord *coord)
     struct meta *meta = coord->meta;
     share_manager_free(coord->shares);
     coord->shares = NULL;
+    group_monitor_free(coord->work.monitor);
+    coord->work.monitor = NULL;
+    free(coord->fetch_runs);
+    coord->fetch_runs = NULL;
     coord->meta = NULL;
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         if (coord->topics[kind].creating != NULL) {

@@ -5,7 +5,7 @@
 #include "share_state/share_coordinator.h"
 
 #include <chronik/coord/dead_letter.h>
-#include <chronik/coord/group_page.h>
+#include <chronik/coord/group_survey.h>
 #include <chronik/coord/groups.h>
 #include <chronik/coord/kept_outcomes.h>
 #include <chronik/coord/question.h>
@@ -14,7 +14,7 @@
 #include <chronik/coord/transactions.h>
 
 static const struct coord_route GROUP_CALLS[] = {
-    { &coord_partition_ends, group_page_answer },
+    { &coord_partition_ends, group_survey_answer },
     { NULL, NULL },
 };
 

@@ -55,6 +55,20 @@ def sync(connection, group, me, assignments):
     return error, answer.data[answer.at:answer.at + length]
 
 
+def leave(connection, group, me, reason=""):
+    """LeaveGroup v5: the error."""
+    def compact(text):
+        return bytes([len(text) + 1]) + text.encode()
+    body = b"\0" + compact(group) + b"\2" + compact(me["member"]) + b"\0" + compact(reason)
+    return wire.Reader(wire.request(connection, 13, 5, body + b"\0\0")).take("bih")[2]
+
+
+def assignment(topic, partitions):
+    """In the consumer protocol."""
+    return (struct.pack(">hi", 0, 1) + wire.string(topic) +
+            struct.pack(">%di" % (len(partitions) + 2), len(partitions), *partitions, -1))
+
+
 def heartbeat(connection, group, me):
     """Heartbeat v3: the error."""
     body = wire.string(group) + struct.pack(">i", me["generation"]) + wire.string(me["member"])
@@ -158,13 +172,13 @@ class Coordinator:
             time.sleep(0.005)
         raise TimeoutError("group %s: %s" % (self.group, said))
 
-    def become_member(self, topics=()):
+    def become_member(self, topics=(), assigned=b"all", session_ms=300000):
         """Joins alone and leads; returns what join() returned."""
-        subscribe = functools.partial(join, topics=topics)
+        subscribe = functools.partial(join, session_ms=session_ms, topics=topics)
         me = self.ask(subscribe, "")
         if me["error"] == 79:  # MEMBER_ID_REQUIRED
             me = self.ask(subscribe, me["member"])
         assert me["error"] == NONE, me
-        error, got = self.ask(sync, me, {me["member"]: b"all"})
-        assert (error, got) == (NONE, b"all"), (error, got)
+        error, got = self.ask(sync, me, {me["member"]: assigned})
+        assert (error, got) == (NONE, assigned), (error, got)
         return me

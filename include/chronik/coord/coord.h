@@ -87,6 +87,8 @@ struct coord {
     struct accounts accounts; /* of this node, those of other layers too */
     struct coord_work work;
     struct lag_times lag_times;
+    struct fetch_run *fetch_runs; /* FETCH_RUNS of them; NULL unless the coordinators run */
+    uint64_t stall_ns;            /* chronik.group.stall.ms */
     struct producer_ids producer_ids;
     struct coord_calls calls;
     struct share_persister persister;

@@ -1,19 +1,12 @@
 /* Metrics of the groups and transactions that this node coordinates, written over many turns.
  *
- * A coordinator knows the committed offsets, and a partition's leader its end offset. So the page
- * first calls every other node for its end offsets; the lag of partitions whose leader does not
- * respond in time is left out. Names and labels are those of kafka_exporter. Only its coordinator
- * shows a group, so sums over all nodes are right. With thousands of offsets, those of a topic are
- * added up. */
+ * The page begins with a survey (group_survey.h), and an unknown lag has no series. Names and
+ * labels are those of kafka_exporter. Only its coordinator shows a group, so sums over all nodes
+ * are right. With thousands of offsets, those of a topic are added up. */
 #ifndef CHRONIK_COORD_GROUP_PAGE_H
 #define CHRONIK_COORD_GROUP_PAGE_H
 
-#include <chronik/base/map.h>
-#include <chronik/coord/groups.h>
-#include <chronik/io/timer.h>
-
-struct coord;
-struct coord_asked;
+#include <chronik/coord/group_survey.h>
 
 /* Of transactions that one node coordinates. */
 struct txn_counts {
@@ -24,24 +17,14 @@ struct txn_counts {
     uint64_t without_end;    /* transactions whose last record has yet to be written */
 };
 
-enum { GROUP_PAGE_PARTS = 7 }; /* one for each family of series by group, then the totals */
+enum { GROUP_PAGE_PARTS = 10 }; /* one for each family of series by group, then the totals */
 
 struct group_page {
-    struct coord *coord;
+    struct group_survey survey;
     void (*ready)(struct group_page *page);
-    bool each;          /* every offset has series of its own */
-    struct map topics;  /* struct lag_topic, by id: where partitions end */
-    struct arena arena; /* of those topics */
-    struct lag_call *calls;
-    unsigned n_calls, n_open;
-    struct timer timeout;
-    int64_t now_ms; /* when the ends were known; time of the loop */
-    struct loop_task list_topics;
-    int32_t shard;     /* being scanned: for topics, for groups, and last for transactions */
-    uint64_t seed;     /* of that shard's map */
-    uint64_t place;    /* in that shard: map_scan() */
-    uint64_t n_listed; /* offsets that the first scan has met */
-    bool has_groups;   /* the second one has ended */
+    bool each;       /* every offset has series of its own */
+    bool has_groups; /* all groups are written */
+    int32_t shard;   /* of the transactions that are counted next */
     struct buf parts[GROUP_PAGE_PARTS];
     struct buf labels; /* of the line that is written */
     uint64_t n_groups[GROUP_TYPE_COUNT][GROUP_STATE_COUNT];
@@ -59,8 +42,5 @@ bool group_page_write(struct group_page *page, uint64_t limit_ns);
 
 /* Hands over the text of a complete page, in parts that the caller joins and releases. */
 void group_page_take(struct group_page *page, struct buf ret_parts[GROUP_PAGE_PARTS]);
-
-/* Another node asks where partitions end. */
-void group_page_answer(struct coord *coord, struct coord_asked *asked);
 
 #endif

@@ -75,10 +75,10 @@ enum kafka_error groups_leave(struct groups *groups, struct text group_id,
                               const struct leave_group_request_member *members, size_t n,
                               struct leave_group_response_member *results);
 
-/* Returns the reason for the group's last rebalance, or NULL if this coordinator has seen no
- * rebalance. The text is valid until the group changes. */
-const char *groups_last_rebalance(const struct groups *groups, struct text group_id,
-                                  int64_t *ret_age_ms);
+/* Describes the group's last rebalance, its last departure and its recent rebalances, as far as
+ * this coordinator has seen them. The texts are valid until the group changes. */
+void groups_describe_history(const struct groups *groups, struct text group_id,
+                             struct describe_health_response_rebalance *to);
 
 /* ---- offsets ----------------------------------------------------------------------------------*/
 

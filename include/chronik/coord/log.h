@@ -87,6 +87,7 @@ struct coord_work {
     uint64_t offset_commits, rebalances;
     uint64_t members, parked; /* of consumer and streams groups, and their parked heartbeats */
     struct diag_limit change_lines; /* log lines about joins, leaves and rebalances */
+    struct group_monitor *monitor;  /* NULL unless the coordinators run */
 };
 
 struct coord_calls;

@@ -15,6 +15,7 @@
 #include "handlers.h"
 
 #include <chronik/api/send_away.h>
+#include <chronik/coord/fetch_runs.h>
 #include <chronik/wire/api.h>
 #include <chronik/wire/counter.h>
 
@@ -276,6 +277,12 @@ static void fetch_request_fill_partition(struct request *request, struct fetch_e
     }
     if (fetch_request_wants_committed(request)) {
         fill_aborted(request, entry, out);
+    }
+    if (request->api->coord->fetch_runs != NULL) {
+        uint64_t key =
+            fetch_run_key(request->header.client_id, request->peer->ip, &p->topic->id, p->index);
+        fetch_runs_note(request->api->coord->fetch_runs, key, entry->offset, entry->next,
+                        request->received_ns);
     }
     p->topic->traffic.bytes_out += entry->batches.len;
     p->topic->traffic.fetch_requests++;

@@ -10,13 +10,14 @@
  * partitions, and those that the client may not describe. */
 #include "handlers.h"
 
+#include <chronik/coord/group_survey.h>
 #include <chronik/meta/topic_kind.h>
 #include <chronik/storage/log_remote.h>
 #include <chronik/storage/producers.h>
 #include <chronik/storage/repair.h>
 #include <chronik/wire/api.h>
 
-enum { HEALTH_COPIES_MAX = 1000, HEALTH_GROUPS_MAX = 100 };
+enum { HEALTH_COPIES_MAX = 1000, HEALTH_GROUPS_MAX = 100, HEALTH_SURVEYED_MAX = 1000 };
 
 struct health_listing {
     struct text topic;               /* being scanned; null: none yet */
@@ -227,22 +228,120 @@ static bool health_list_copy(struct request *request)
     return true;
 }
 
-static bool health_list_rebalance(struct request *request)
+/* ---- groups -----------------------------------------------------------------------------------*/
+
+struct health_groups {
+    struct group_survey survey; /* `names` are the groups to describe, even without a survey */
+    struct request *request;
+};
+
+static void health_add_positions(struct request *request, const struct group_survey *survey,
+                                 struct describe_health_response_rebalance *to)
+{
+    int64_t now_ms = loop_wall_ms(request->api->loop);
+    const struct image_topic *topic = NULL;
+    struct text name = TEXT_NULL; /* null: the client may not describe the topic */
+    to->limit_ms = survey->limit_ms;
+    for (size_t i = 0; i < survey->n_positions; i++) {
+        const struct survey_position *p = &survey->positions[i];
+        const struct progress_facts *f = &p->facts;
+        if (f->committed >= 0 && f->committed == f->end) {
+            continue;
+        }
+        if (p->topic != topic) {
+            topic = p->topic;
+            name = permits(request, ACL_TOPIC, text_of(topic->name), ACL_DESCRIBE)
+                       ? request_text(request, topic->name)
+                       : TEXT_NULL;
+        }
+        if (name.data == NULL) {
+            continue;
+        }
+        to->positions =
+            health_grow_list(request, to->positions, to->n_positions, sizeof *to->positions);
+        to->positions[to->n_positions++] = (struct describe_health_response_position){
+            .topic = name,
+            .partition = p->partition,
+            .unchanged_ms = p->moved_ms >= 0 ? max_i64(now_ms - p->moved_ms, 0) : -1,
+            .committed = f->committed,
+            .end = f->end,
+            .records_end = f->records_end,
+            .expiring_end = f->expiring_end,
+            .waiting = f->waiting,
+            .waited_ms = f->waited_ms,
+            .highest = f->highest,
+            .rewound_ms = f->rewound_ms,
+            .rising_ms = f->rising_ms,
+            .risen = f->risen,
+            .arrived = f->arrived,
+        };
+    }
+}
+
+static bool health_list_group(struct request *request)
 {
     const struct describe_health_request *in = request->body;
     struct describe_health_response *out = request->reply;
+    struct group_survey *survey = &((struct health_groups *)request->state)->survey;
     enum kafka_error error;
-    if (out->n_rebalances == min_i64(in->n_groups, HEALTH_GROUPS_MAX)) {
+    if ((size_t)out->n_rebalances == survey->n_names || api_reply_is_full(request)) {
         return false;
     }
-    struct text id = in->groups[out->n_rebalances];
+    struct text id = survey->names[out->n_rebalances];
     struct describe_health_response_rebalance *to = &out->rebalances[out->n_rebalances++];
-    const struct groups *groups = api_groups(request, id, ACL_DESCRIBE, &error);
-    const char *reason = groups != NULL ? groups_last_rebalance(groups, id, &to->age_ms) : NULL;
-    if (reason != NULL) {
-        to->reason = request_text(request, reason);
+    struct groups *groups = api_groups(request, id, ACL_DESCRIBE, &error);
+    if (groups == NULL) {
+        return true;
+    }
+    groups_describe_history(groups, id, to);
+    to->reason = arena_text(&request->arena, to->reason);
+    to->departure = arena_text(&request->arena, to->departure);
+    if (in->surveys) {
+        group_survey_judge_named(survey, groups, id);
+        health_add_positions(request, survey, to);
     }
     return true;
+}
+
+static void health_end_survey(struct request *request)
+{
+    group_survey_release(&((struct health_groups *)request->state)->survey);
+    request_reply(request);
+}
+
+static void health_cancel_survey(struct request *request)
+{
+    if (request->conn == NULL) {
+        health_end_survey(request);
+    }
+}
+
+static void health_surveyed(struct group_survey *survey)
+{
+    struct request *request = container_of(survey, struct health_groups, survey)->request;
+    request->cancel = NULL;
+    api_while(request, health_list_group, health_end_survey);
+}
+
+static void health_describe_groups(struct request *request)
+{
+    const struct describe_health_request *in = request->body;
+    struct describe_health_response *out = request->reply;
+    struct health_groups *state = request->state = request_alloc(request, 1, sizeof *state);
+    size_t n = (size_t)min_i64(in->n_groups, in->surveys ? HEALTH_SURVEYED_MAX : HEALTH_GROUPS_MAX);
+    out->rebalances = request_items(request, n, describe_health_response_rebalance);
+    state->request = request;
+    state->survey = (struct group_survey){ .coord = request->api->coord,
+                                           .scope = SURVEY_NAMED,
+                                           .names = in->groups,
+                                           .n_names = n,
+                                           .ready = health_surveyed };
+    if (in->surveys) {
+        request->cancel = health_cancel_survey;
+        group_survey_start(&state->survey);
+    } else {
+        api_while(request, health_list_group, request_reply);
+    }
 }
 
 void handle_describe_health(struct request *request)
@@ -251,9 +350,7 @@ void handle_describe_health(struct request *request)
     struct describe_health_response *out = request->reply;
     struct api *api = request->api;
     if (api->ready && in->n_groups > 0) { /* needs no permission on the cluster */
-        out->rebalances = request_items(request, (size_t)min_i64(in->n_groups, HEALTH_GROUPS_MAX),
-                                        describe_health_response_rebalance);
-        api_while(request, health_list_rebalance, request_reply);
+        health_describe_groups(request);
         return;
     }
     if (api->ready && in->n_replicas > 0) { /* nor does this list */

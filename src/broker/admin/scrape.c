@@ -41,7 +41,7 @@ static void scrape_respond(struct scrape *scrape, struct buf *page, bool is_gzip
     list_remove(&scrape->link);
     loop_task_cancel(&scrape->next);
     topic_metrics_release(&scrape->topics);
-    if (scrape->groups.coord != NULL) {
+    if (scrape->groups.survey.coord != NULL) {
         group_page_release(&scrape->groups);
     }
     if (scrape->describe != NULL) {

@@ -1,261 +1,28 @@
-/* The metrics page of groups: first the end offsets of partitions, then the committed offsets. */
+/* The metrics page of groups and transactions. */
 #include <chronik/coord/group_page.h>
 
 #include "coord/shard.h"
 #include "internal.h"
 
-#include <chronik/coord/question.h> /* generated from src/coord/schema/question.api */
 #include <chronik/coord/transactions.h>
-#include <chronik/meta/features.h>
-#include <chronik/meta/mirror.h>
 #include <stdio.h>
 
-enum { EACH_MAX = 1000, LAG_TIMEOUT_MS = 1000 };
-
-/* Arrays with an element for each partition of a topic; -1: not known. */
-struct lag_offsets {
-    int64_t *ends;         /* high watermarks */
-    int64_t *starts;       /* log start offsets */
-    int64_t *records_ends; /* see log_records_end() */
-};
-
-/* A topic that groups have committed offsets of. */
-struct lag_topic {
-    struct map_node node;
-    struct uuid id;
-    int32_t n;
-    struct lag_offsets offsets;
-};
-
-/* A call to another node. */
-struct lag_call {
-    struct coord_call call;
-    struct group_page *page;
-};
-
-/* Visits the next few groups. Returns false at the end, from where the next call starts over. The
- * rest of a shard that was loaded anew meanwhile is left out: no series may come twice. */
-static bool group_page_scan(struct group_page *page,
-                            void (*visit)(struct group_page *page, const struct group *group))
-{
-    const struct coord *coord = page->coord;
-    for (; coord->meta != NULL && page->shard < coord->topics[COORD_GROUPS].n_shards;
-         page->shard++, page->place = 0) {
-        enum kafka_error error;
-        const struct groups *groups = coord_state_at(coord, COORD_GROUPS, page->shard, &error);
-        if (groups == NULL || (page->place > 0 && groups->seed != page->seed)) {
-            continue;
-        }
-        page->seed = groups->seed;
-        const struct map_node *first = map_scan(&groups->map, &page->place);
-        for (const struct map_node *node = first; node != NULL; node = node->chain) {
-            visit(page, container_of(node, struct group, node));
-        }
-        if (first != NULL) {
-            return true;
-        }
-    }
-    page->shard = 0;
-    return false;
-}
-
-/* ---- where partitions end ---------------------------------------------------------------------*/
-
-/* Returns the offsets of the partitions that this node leads. */
-static struct lag_offsets lag_own_offsets(const struct coord *coord, const struct uuid *topic_id,
-                                          int32_t n, bool is_for_mirror, struct arena *arena)
-{
-    const struct topic_replicas *topic = replicas_topic_by_id(coord->replicas, topic_id);
-    int64_t *all = arena_alloc_array(arena, 3 * (size_t)n + 1, sizeof *all);
-    const struct lag_offsets offsets = { all, all + n, all + 2 * (size_t)n };
-    memset(all, -1, 3 * (size_t)n * sizeof *all);
-    for (int32_t i = 0; topic != NULL && i < n; i++) {
-        const struct partition *p = topic_partition(topic, i);
-        if (p != NULL && p->role == PARTITION_LEADER) {
-            offsets.ends[i] = p->high_watermark;
-            offsets.starts[i] = log_visible_start(p->log);
-            offsets.records_ends[i] =
-                is_for_mirror ? -1 : min_i64(log_records_end(p->log), p->high_watermark);
-        }
-    }
-    return offsets;
-}
-
-/* The caller's metadata may not show yet that a partition has stopped, and takes writes. */
-static void group_page_cap_mirrored(const struct topic_replicas *topic, int64_t *ends)
-{
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
-        const struct image_partition *state =
-            ends[i] >= 0 ? partition_metadata(topic_partition(topic, i)) : NULL;
-        if (state == NULL || state->mirror == NULL ||
-            !partition_offsets_available(topic_partition(topic, i), false)) {
-            ends[i] = -1;
-        } else if (mirror_current_end(state->mirror) >= 0) {
-            ends[i] = min_i64(ends[i], state->mirror->mirrored_end);
-        }
-    }
-}
-
-void group_page_answer(struct coord *coord, struct coord_asked *asked)
-{
-    const struct partition_ends_request *in = asked->question;
-    struct partition_ends_response answer = { .n_topics = in->n_topics };
-    answer.topics =
-        arena_zalloc_array(&asked->arena, (size_t)in->n_topics + 1, sizeof *answer.topics);
-    for (int32_t t = 0; t < in->n_topics; t++) {
-        const struct topic_replicas *topic = replicas_topic_by_id(coord->replicas, &in->topics[t]);
-        int32_t n = topic != NULL ? topic->n_partitions : 0;
-        struct lag_offsets offsets =
-            lag_own_offsets(coord, &in->topics[t], n, in->mirrored, &asked->arena);
-        struct partition_ends_response_topic *out = &answer.topics[t];
-        out->ends = offsets.ends;
-        out->starts = offsets.starts;
-        out->records_ends = offsets.records_ends;
-        out->n_ends = n;
-        out->n_starts = out->n_records_ends = in->mirrored ? 0 : n;
-        if (in->mirrored && topic != NULL) {
-            group_page_cap_mirrored(topic, out->ends);
-        }
-    }
-    coord_answer(asked, &answer);
-}
-
-static bool lag_topic_is(const struct map_node *node, const void *id)
-{
-    return uuid_equal(&container_of(node, struct lag_topic, node)->id, id);
-}
-
-static struct lag_topic *lag_topic_of(const struct group_page *page, const struct uuid *id)
-{
-    uint64_t hash = hash_bytes(0, id->bytes, sizeof id->bytes);
-    struct map_node *node = map_find(&page->topics, hash, lag_topic_is, id);
-    return node != NULL ? container_of(node, struct lag_topic, node) : NULL;
-}
-
-static void lag_want_topic(struct group_page *page, const struct image_topic *topic)
-{
-    if (lag_topic_of(page, &topic->id) != NULL) {
-        return;
-    }
-    struct lag_topic *wanted = arena_zalloc(&page->arena, sizeof *wanted);
-    wanted->id = topic->id;
-    wanted->n = topic->n_partitions;
-    wanted->offsets = lag_own_offsets(page->coord, &wanted->id, wanted->n, false, &page->arena);
-    map_insert(&page->topics, &wanted->node,
-               hash_bytes(0, wanted->id.bytes, sizeof wanted->id.bytes));
-}
-
-static void lag_want_topics(struct group_page *page, const struct group *group)
-{
-    page->n_listed += group->n_offsets;
-    map_each (node, &group->topics) {
-        struct text name = container_of(node, struct offset_topic, node)->name;
-        const struct image_topic *topic = image_topic(meta_image(page->coord->meta), name);
-        if (topic != NULL) {
-            lag_want_topic(page, topic);
-        }
-    }
-    loop_spend(page->coord->loop, 1 + group->topics.n / 2);
-}
-
-/* Each node knows the ends of what it leads. */
-static void lag_answered(struct coord_call *call, const void *answer)
-{
-    struct group_page *page = container_of(call, struct lag_call, call)->page;
-    const struct partition_ends_response *out = answer;
-    int32_t t = 0;
-    map_each (node, &page->topics) {
-        struct lag_topic *topic = container_of(node, struct lag_topic, node);
-        for (int32_t i = 0; out != NULL && t < out->n_topics && i < topic->n; i++) {
-            const struct partition_ends_response_topic *told = &out->topics[t];
-            if (i < told->n_ends && told->ends[i] > topic->offsets.ends[i]) {
-                /* Older releases tell only the ends. */
-                topic->offsets.ends[i] = told->ends[i];
-                topic->offsets.starts[i] = i < told->n_starts ? told->starts[i] : 0;
-                topic->offsets.records_ends[i] =
-                    i < told->n_records_ends ? told->records_ends[i] : told->ends[i];
-            }
-        }
-        t++;
-    }
-    if (--page->n_open == 0) {
-        timer_set_in(&page->timeout, 0);
-    }
-}
-
-static void lag_request_log_ends(struct group_page *page)
-{
-    struct coord *coord = page->coord;
-    const struct image *image = meta_image(coord->meta);
-    size_t n = image_broker_count(image);
-    struct partition_ends_request request = partition_ends_request_default;
-    if (page->topics.n == 0 || image_level(image) < LEVEL_OF_TRANSACTIONS) {
-        return;
-    }
-    request.topics = mem_zalloc_array(page->topics.n, sizeof *request.topics);
-    map_each (node, &page->topics) {
-        request.topics[request.n_topics++] = container_of(node, struct lag_topic, node)->id;
-    }
-    page->calls = mem_zalloc_array(n, sizeof *page->calls);
-    for (size_t i = 0; i < n; i++) {
-        const struct image_broker *b = image_broker_at(image, i);
-        struct lag_call *call = &page->calls[page->n_calls];
-        if (b->fenced || b->id == coord->replicas->node_id) {
-            continue;
-        }
-        call->page = page;
-        call->call.done = lag_answered;
-        page->n_calls++;
-        page->n_open++;
-        coord_call(&coord->calls, &call->call, b->id, &coord_partition_ends, &request);
-    }
-    free(request.topics);
-}
-
-static void lag_list_topics(struct loop_task *task)
-{
-    struct group_page *page = container_of(task, struct group_page, list_topics);
-    while (group_page_scan(page, lag_want_topics)) {
-        if (loop_is_spent(page->coord->loop)) {
-            loop_defer(page->coord->loop, LOOP_NEXT, task);
-            return;
-        }
-    }
-    page->each = page->each || page->n_listed <= EACH_MAX;
-    if (page->coord->meta != NULL) {
-        lag_request_log_ends(page);
-    }
-    timer_set_in(&page->timeout, page->n_open > 0 ? LAG_TIMEOUT_MS * NS_PER_MS : 0);
-}
-
-static void lag_note_ends(struct group_page *page)
-{
-    struct coord *coord = page->coord;
-    map_each (node, &page->topics) {
-        const struct lag_topic *topic = container_of(node, struct lag_topic, node);
-        lag_times_note(&coord->lag_times, &topic->id, topic->offsets.records_ends, topic->n,
-                       page->now_ms);
-    }
-    lag_times_end_round(&coord->lag_times);
-}
-
-/* All nodes have responded, or the timeout has passed. */
-static void lag_is_known(struct timer *timer)
-{
-    struct group_page *page = container_of(timer, struct group_page, timeout);
-    page->now_ms = (int64_t)(loop_now_ns(page->coord->loop) / NS_PER_MS);
-    for (unsigned i = 0; i < page->n_calls; i++) {
-        coord_call_cancel(&page->calls[i].call);
-    }
-    if (page->coord->meta != NULL) {
-        lag_note_ends(page);
-    }
-    page->ready(page);
-}
+enum { EACH_MAX = 1000 };
 
 /* ---- groups -----------------------------------------------------------------------------------*/
 
-enum group_family { OFFSET, LAG, OFFSET_SUM, LAG_SUM, LAG_TIME, MEMBERS, N_GROUP_FAMILIES };
+enum group_family {
+    OFFSET,
+    LAG,
+    OFFSET_SUM,
+    LAG_SUM,
+    LAG_TIME,
+    MEMBERS,
+    VERDICTS,
+    EXPIRING,
+    REBALANCES,
+    N_GROUP_FAMILIES
+};
 _Static_assert(N_GROUP_FAMILIES + 1 == GROUP_PAGE_PARTS, "the totals follow the families");
 
 static const struct {
@@ -269,6 +36,13 @@ static const struct {
     [LAG_TIME] = { "chronikd_consumergroup_lag_seconds",
                    "Age of the oldest record that the group has yet to commit." },
     [MEMBERS] = { "kafka_consumergroup_members", "Members of the group." },
+    [VERDICTS] = { "chronikd_consumergroup_partitions",
+                   "Partitions of a group by verdict, and by whether they need attention." },
+    [EXPIRING] = { "chronikd_consumergroup_expiring_partitions",
+                   "Partitions whose unread records the retention will soon delete; absent if 0." },
+    [REBALANCES] = { "chronikd_consumergroup_recent_rebalances",
+                     "Rebalances in the last ten minutes, and whether they are too many; absent if "
+                     "0." },
 };
 
 /* `page->labels` are those of the line; a partition follows, unless it is -1. */
@@ -289,71 +63,99 @@ static void group_page_line(struct group_page *page, enum group_family family, i
     buf_put_u8(to, '\n');
 }
 
-static void group_page_add_topic(struct group_page *page, const struct offset_topic *topic,
-                                 const struct image_topic *now)
+/* Adds a line with the further labels `verdict`, unless that is NULL, and `warning`. */
+static void group_page_verdict_line(struct group_page *page, enum group_family family,
+                                    const char *verdict, bool warns, uint64_t value)
 {
-    const struct lag_topic *known = lag_topic_of(page, &now->id);
-    uint64_t offsets = 0, lags = 0;
+    size_t len = page->labels.len;
+    if (verdict != NULL) {
+        buf_put_u8(&page->labels, ',');
+        metrics_put_label(&page->labels, "verdict", text_of(verdict));
+    }
+    buf_put_u8(&page->labels, ',');
+    metrics_put_label(&page->labels, "warning", text_of(warns ? "true" : "false"));
+    group_page_line(page, family, -1, value);
+    page->labels.len = len;
+}
+
+/* Takes the `n` positions of one topic. */
+static void group_page_add_topic(struct group_page *page, const struct survey_position *p, size_t n)
+{
+    uint64_t offsets = 0, n_expiring = 0, n_verdicts[PROGRESS_STATES][2] = { { 0 } };
+    struct progress_sum sum = { 0 };
     int64_t age_ms = 0;
-    bool is_known = true, has_any = false;
-    map_each (node, &topic->partitions) {
-        const struct committed *c = container_of(node, struct committed, node);
-        if (offset_is_stale(now, c) || c->partition >= now->n_partitions) {
+    bool has_commit = false;
+    for (; n > 0; n--, p++) {
+        progress_add(&sum, &p->verdict);
+        n_verdicts[p->verdict.state][p->verdict.warns]++;
+        n_expiring += p->verdict.is_expiring;
+        if (p->facts.committed < 0) {
             continue;
         }
-        int64_t end =
-            known != NULL && c->partition < known->n ? known->offsets.ends[c->partition] : -1;
-        uint64_t offset = (uint64_t)max_i64(c->offset, 0);
-        uint64_t lag = (uint64_t)max_i64(end - max_i64(c->offset, INT64_MIN / 2), 0);
+        has_commit = true;
+        offsets += (uint64_t)p->facts.committed;
         if (page->each) {
-            group_page_line(page, OFFSET, c->partition, offset);
+            group_page_line(page, OFFSET, p->partition, (uint64_t)p->facts.committed);
         }
-        if (page->each && end >= 0) {
-            group_page_line(page, LAG, c->partition, lag);
+        if (page->each && p->verdict.lag >= 0) {
+            group_page_line(page, LAG, p->partition, (uint64_t)p->verdict.lag);
         }
-        if (end >= 0 && lag > 0) {
-            int64_t next = max_i64(c->offset, known->offsets.starts[c->partition]);
-            age_ms = max_i64(age_ms, lag_times_age(&page->coord->lag_times, &now->id, c->partition,
-                                                   next, page->now_ms));
+        if (p->verdict.lag > 0) {
+            int64_t next = max_i64(p->facts.committed, p->facts.start);
+            age_ms = max_i64(age_ms, lag_times_age(&page->survey.coord->lag_times, &p->topic->id,
+                                                   p->partition, next, page->survey.now_ms));
         }
-        offsets += offset;
-        lags += lag;
-        is_known = is_known && end >= 0;
-        has_any = true;
     }
-    if (has_any) {
+    int64_t lag = progress_lag(&sum);
+    if (has_commit) {
         group_page_line(page, OFFSET_SUM, -1, offsets);
     }
-    if (has_any && is_known) {
+    if (lag >= 0) {
         group_page_line(page, LAG_TIME, -1, (uint64_t)age_ms / 1000);
-        group_page_line(page, LAG_SUM, -1, lags);
+        group_page_line(page, LAG_SUM, -1, (uint64_t)lag);
     }
-    if (has_any && !page->each) {
+    if (has_commit && !page->each) {
         group_page_line(page, OFFSET, -1, offsets);
     }
-    if (has_any && is_known && !page->each) {
-        group_page_line(page, LAG, -1, lags);
+    if (lag >= 0 && !page->each) {
+        group_page_line(page, LAG, -1, (uint64_t)lag);
+    }
+    if (n_expiring > 0) {
+        group_page_line(page, EXPIRING, -1, n_expiring);
+    }
+    for (unsigned i = 0; i < 2 * PROGRESS_STATES; i++) {
+        if (n_verdicts[i / 2][i % 2] > 0 && i / 2 != PROGRESS_UNKNOWN) {
+            group_page_verdict_line(page, VERDICTS, PROGRESS_NAMES[i / 2], i % 2,
+                                    n_verdicts[i / 2][i % 2]);
+        }
     }
 }
 
-static void group_page_add_group(struct group_page *page, const struct group *group)
+static void group_page_add_group(struct group_survey *survey, struct group *group)
 {
-    const struct image *image = meta_image(page->coord->meta);
+    struct group_page *page = container_of(survey, struct group_page, survey);
+    struct describe_health_response_rebalance history = { 0 };
     buf_clear(&page->labels);
     metrics_put_label(&page->labels, "consumergroup", group->id);
     size_t len = page->labels.len;
     group_page_line(page, MEMBERS, -1, group->kind->n_members(group));
     page->n_groups[group->kind->type][group->kind->state(group)]++;
     page->n_offsets += group->n_offsets;
-    map_each (topic_node, &group->topics) {
-        const struct offset_topic *topic = container_of(topic_node, struct offset_topic, node);
-        const struct image_topic *now = image_topic(image, topic->name);
-        if (now != NULL) {
-            page->labels.len = len;
-            buf_put_u8(&page->labels, ',');
-            metrics_put_label(&page->labels, "topic", topic->name);
-            group_page_add_topic(page, topic, now);
+    group_describe_history(group, &history);
+    if (history.recent > 0) {
+        group_page_verdict_line(page, REBALANCES, NULL, history.is_frequent,
+                                (uint64_t)history.recent);
+    }
+    group_survey_judge(survey, group);
+    for (size_t first = 0, end = 0; first < survey->n_positions; first = end) {
+        const struct image_topic *topic = survey->positions[first].topic;
+        while (end < survey->n_positions && survey->positions[end].topic == topic) {
+            end++;
         }
+        page->labels.len = len;
+        buf_put_u8(&page->labels, ',');
+        metrics_put_label(&page->labels, "topic", text_of(topic->name));
+        group_page_add_topic(page, &survey->positions[first], end - first);
     }
 }
 
@@ -361,11 +163,11 @@ static void group_page_add_group(struct group_page *page, const struct group *gr
 
 bool group_page_write(struct group_page *page, uint64_t limit_ns)
 {
-    const struct coord *coord = page->coord;
+    const struct coord *coord = page->survey.coord;
     uint64_t begun_ns = loop_clock_ns(coord->loop);
     do {
         if (!page->has_groups) {
-            page->has_groups = !group_page_scan(page, group_page_add_group);
+            page->has_groups = !group_survey_scan(&page->survey, group_page_add_group);
             continue;
         }
         if (coord->meta == NULL || page->shard >= coord->topics[COORD_TRANSACTIONS].n_shards) {
@@ -434,8 +236,8 @@ static void group_page_put_totals(const struct group_page *page, struct buf *out
         }
     }
     const struct txn_counts *txns = &page->txns;
-    int64_t open_ms = loop_wall_ms(page->coord->loop) - txns->oldest_ms;
-    int64_t overdue_ms = loop_wall_ms(page->coord->loop) - txns->deadline_ms;
+    int64_t open_ms = loop_wall_ms(page->survey.coord->loop) - txns->oldest_ms;
+    int64_t overdue_ms = loop_wall_ms(page->survey.coord->loop) - txns->deadline_ms;
     const struct {
         const char *name, *help;
         double value;
@@ -481,37 +283,34 @@ void group_page_take(struct group_page *page, struct buf ret_parts[GROUP_PAGE_PA
     memset(page->parts, 0, sizeof page->parts);
 }
 
+static void group_page_surveyed(struct group_survey *survey)
+{
+    struct group_page *page = container_of(survey, struct group_page, survey);
+    page->each = page->each || survey->n_offsets <= EACH_MAX;
+    page->ready(page);
+}
+
 void group_page_init(struct group_page *page, struct coord *coord, bool each,
                      void (*ready)(struct group_page *page))
 {
     *page = (struct group_page){
-        .coord = coord,
+        .survey = { .coord = coord, .scope = SURVEY_ALL, .ready = group_page_surveyed },
         .ready = ready,
         .each = each,
         .txns = { .oldest_ms = INT64_MAX, .deadline_ms = INT64_MAX },
     };
-    map_init(&page->topics);
-    timer_init(&page->timeout, coord->loop, lag_is_known);
     for (unsigned f = 0; f < N_GROUP_FAMILIES; f++) {
         metrics_write_head(&page->parts[f], GROUP_FAMILIES[f].name, "gauge",
                            GROUP_FAMILIES[f].help);
     }
-    loop_task_init(&page->list_topics, lag_list_topics);
-    loop_defer(coord->loop, LOOP_NEXT, &page->list_topics);
+    group_survey_start(&page->survey);
 }
 
 void group_page_release(struct group_page *page)
 {
-    timer_cancel(&page->timeout);
-    loop_task_cancel(&page->list_topics);
-    for (unsigned i = 0; i < page->n_calls; i++) {
-        coord_call_cancel(&page->calls[i].call);
-    }
-    map_release(&page->topics);
-    arena_release(&page->arena);
+    group_survey_release(&page->survey);
     for (unsigned i = 0; i < GROUP_PAGE_PARTS; i++) {
         buf_release(&page->parts[i]);
     }
-    free(page->calls);
     buf_release(&page->labels);
 }

@@ -7,6 +7,8 @@
 #include "share/share_group.h"
 #include "streams/streams.h"
 
+#include <chronik/coord/group_survey.h>
+
 const struct state GROUP_STATES[] = {
     [GROUP_EMPTY] = { .name = "Empty", .next = STATE(GROUP_PREPARING), .initial = true },
     [GROUP_PREPARING] = {
@@ -60,6 +62,7 @@ struct group *groups_make(struct groups *groups, struct text id)
     group->id = text_keep(id);
     map_init(&group->topics);
     map_init(&group->pending_offsets);
+    map_init(&group->tracks);
     account_add_owner(&groups->log->accounts->of[ACCOUNT_GROUPS], &group->kept, group->id);
     account_add_owner(&groups->log->accounts->of[ACCOUNT_MEMBERS], &group->joined, group->id);
     group->joined.parent = &group->kept;
@@ -102,7 +105,8 @@ static void group_free(struct group *group)
     group->kind->free(group);
     offsets_free(group);
     pending_forget(group);
-    group_forget_rebalance(group);
+    group_forget_history(group);
+    tracks_free(group);
     expire_group_gone(group->groups, group);
     account_refund(&group->kept, group_cost(group->id));
     check(group->n_offsets + group->topics.n + group->pending_offsets.n == 0);
@@ -279,6 +283,7 @@ void groups_loaded(void *state)
     }
     account_loaded(&groups->log->accounts->of[ACCOUNT_GROUPS]);
     expire_start(groups);
+    group_monitor_hurry(groups->log->work->monitor);
 }
 
 /* ---- life -------------------------------------------------------------------------------------*/

@@ -92,8 +92,10 @@ struct group {
     size_t n_offsets;
     struct map pending_offsets; /* partitions with offsets of open transactions (txn_offsets.c) */
 
-    char *rebalance_reason; /* of the last rebalance, or NULL; not in the log */
-    uint64_t rebalance_ns;  /* loop time at which that rebalance began */
+    /* Not in the log. */
+    struct group_history *history; /* NULL: this coordinator has seen no change (changes.c) */
+    struct map tracks;             /* struct track (progress/survey.h) */
+    int64_t committed_ms;          /* of the latest commit */
 
     struct account_owner kept;   /* what the log says, and the group itself */
     struct account_owner joined; /* members, pending ones, and offsets of open transactions */
@@ -237,7 +239,24 @@ void group_note_change(struct group *group, const struct group_change *change);
 
 /* Like group_note_change(), for a rebalance that no single member has caused. */
 void group_note_rebalance(struct group *group, enum group_cause cause);
-void group_forget_rebalance(struct group *group);
+void group_forget_history(struct group *group);
+
+void group_describe_history(const struct group *group,
+                            struct describe_health_response_rebalance *to);
+
+/* Call when members may have new partitions. */
+void group_note_assignment(const struct group *group);
+
+/* Returns true if the last member that departed did not end in an orderly way. */
+bool group_member_has_failed(const struct group *group);
+
+/* Logs that `n` records from the committed offset on were deleted. */
+void group_note_deleted(struct group *group, const char *topic, int32_t partition, int64_t offset,
+                        int64_t n);
+
+/* ---- progress/tracks.c ------------------------------------------------------------------------*/
+
+void tracks_free(struct group *group);
 
 /* ---- offsets.c --------------------------------------------------------------------------------*/
 
@@ -256,11 +275,14 @@ struct committed {
     int64_t offset;
     int64_t committed_ms, expires_ms; /* -1: as configured */
     int64_t record_offset;            /* of its record in the log */
+    int64_t moved_ms;                 /* the `committed_ms` of the first commit of this offset */
+    int64_t highest;                  /* offset since the group last had read all records */
     struct uuid topic_id;
     int32_t own_epoch; /* the first_epoch of a mirrored topic when a client committed; else 0 */
     uint32_t metadata_len;
-    bool is_cut;      /* lower than in its record: see coord_offset_limit() */
-    bool has_skipped; /* a struct skipped_offsets follows the metadata */
+    bool is_cut;       /* lower than in its record: see coord_offset_limit() */
+    bool has_skipped;  /* a struct skipped_offsets follows the metadata */
+    bool is_overtaken; /* by the log start offset, and that has been logged */
     char metadata[];
 };
 
@@ -280,6 +302,13 @@ uint64_t offsets_hash(const struct group *group);
 
 /* Returns true if the offset belongs to a deleted topic whose name has been reused. */
 bool offset_is_stale(const struct image_topic *now, const struct committed *committed);
+
+/* Returns true if the offset is a position in a partition of that topic. */
+bool offset_is_position(const struct image_topic *topic, const struct committed *committed);
+
+/* Like offsets_find(), for such a position. */
+const struct committed *offsets_position(const struct group *group, const struct image_topic *topic,
+                                         int32_t partition);
 
 void offset_put_again(struct coord_batch *batch, struct text group_id, struct text topic,
                       const struct committed *committed);

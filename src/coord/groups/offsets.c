@@ -131,7 +131,7 @@ static void offset_cut(struct groups *groups, const struct offset_commit_key *ke
         coord_offset_limit(groups->log, committed->record_offset,
                            image_topic(coord_image(groups->log), key->topic), key->partition);
     if (committed->offset > limit) {
-        committed->offset = limit;
+        committed->offset = committed->highest = limit;
         committed->leader_epoch = -1;
         committed->is_cut = groups->has_cut = true;
     }
@@ -150,6 +150,10 @@ void offset_put(struct group *group, const struct offset_commit_key *key,
     if (committed != NULL && committed->record_offset > record_offset) {
         return;
     }
+    bool continues = committed != NULL && uuid_equal(&committed->topic_id, &value->topic_id);
+    bool stands = continues && committed->offset == value->offset;
+    int64_t moved_ms = stands ? committed->moved_ms : value->commit_timestamp;
+    int64_t highest = continues ? max_i64(committed->highest, value->offset) : value->offset;
     if (committed != NULL &&
         (committed->metadata_len != len || committed->has_skipped != has_skipped)) {
         drop_offset(group, topic, committed);
@@ -168,6 +172,9 @@ void offset_put(struct group *group, const struct offset_commit_key *key,
     committed->offset = value->offset;
     committed->leader_epoch = value->leader_epoch;
     committed->committed_ms = value->commit_timestamp;
+    committed->moved_ms = moved_ms;
+    committed->highest = highest;
+    group->committed_ms = value->commit_timestamp;
     committed->expires_ms = value->expire_timestamp;
     committed->topic_id = value->topic_id;
     committed->own_epoch = value->own_epoch;
@@ -253,6 +260,19 @@ bool offset_is_stale(const struct image_topic *now, const struct committed *comm
 {
     return now != NULL && !uuid_is_zero(&committed->topic_id) &&
            !uuid_equal(&committed->topic_id, &now->id);
+}
+
+bool offset_is_position(const struct image_topic *topic, const struct committed *committed)
+{
+    return committed->offset >= 0 && committed->partition >= 0 &&
+           committed->partition < topic->n_partitions && !offset_is_stale(topic, committed);
+}
+
+const struct committed *offsets_position(const struct group *group, const struct image_topic *topic,
+                                         int32_t partition)
+{
+    const struct committed *committed = offsets_find(group, text_of(topic->name), partition);
+    return committed != NULL && offset_is_position(topic, committed) ? committed : NULL;
 }
 
 /* ---- records ----------------------------------------------------------------------------------*/

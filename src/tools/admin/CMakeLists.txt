@@ -13,6 +13,7 @@ chronik_layer(admin
     lag.c
     leader_ranks.c
     mirrors.c
+    positions.c
     moves.c
     names.c
     nodes.c

@@ -131,7 +131,8 @@ struct blockers blockers_find(struct admin *admin, const struct topics *topics,
     struct blockers found = { .items = admin_items(admin, groups->n, blocker) };
     bool has_lag = false;
     for (size_t i = 0; i < groups->n && !has_lag; i++) {
-        has_lag = group_lag(topics, &groups->items[i]) > 0;
+        has_lag =
+            positions_sum(groups->items[i].positions, groups->items[i].n_positions).at_least > 0;
     }
     if (!has_lag) {
         return found;

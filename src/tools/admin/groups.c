@@ -251,7 +251,7 @@ static void groups_read_offsets(struct admin *admin, const struct topics *topics
             groups_add_commit(admin, group,
                               (struct group_commit){ topic->name, p->partition_index,
                                                      p->committed_offset, p->committed_leader_epoch,
-                                                     -1, -1 });
+                                                     -1, -1, -1 });
         }
     }
     for (int32_t t = 0;
@@ -263,7 +263,7 @@ static void groups_read_offsets(struct admin *admin, const struct topics *topics
             const struct offset_fetch_response_group_partition *p = &topic->partitions[i];
             groups_add_commit(admin, group,
                               (struct group_commit){ name, p->partition_index, p->committed_offset,
-                                                     p->committed_leader_epoch, -1, -1 });
+                                                     p->committed_leader_epoch, -1, -1, -1 });
         }
     }
 }
@@ -288,7 +288,7 @@ static void groups_read_start_offsets(struct admin *admin, struct group *group,
                 groups_add_commit(admin, group,
                                   (struct group_commit){ topic->topic_name, p->partition_index,
                                                          p->start_offset, p->leader_epoch, -1,
-                                                         p->lag });
+                                                         p->lag, -1 });
             } else if (p->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
                 admin_refused(admin, "topic", topic->topic_name, p->error, p->error_message);
             }
@@ -618,17 +618,31 @@ bool groups_read(struct admin *admin, const struct topics *topics, struct groups
     return admin->n_errors == n_errors;
 }
 
+static void groups_mark_topic(const struct topics *topics, struct text name, bool *is_used)
+{
+    const struct topic *topic = topics_find(topics, name);
+    if (topic != NULL) {
+        is_used[topic - topics->items] = true;
+    }
+}
+
 void groups_measure(struct admin *admin, const struct topics *topics, const struct groups *groups)
 {
     struct topics used = { .metadata = topics->metadata,
                            .items = admin_items(admin, topics->n, topic) };
     bool *is_used = arena_zalloc_array(&admin->arena, topics->n, sizeof *is_used);
     for (size_t i = 0; i < groups->n; i++) {
-        for (int32_t k = 0; k < groups->items[i].n_commits; k++) {
-            const struct topic *topic = topics_find(topics, groups->items[i].commits[k].topic);
-            if (topic != NULL) {
-                is_used[topic - topics->items] = true;
+        const struct group *group = &groups->items[i];
+        for (int32_t k = 0; k < group->n_commits; k++) {
+            groups_mark_topic(topics, group->commits[k].topic, is_used);
+        }
+        for (int32_t k = 0; k < group->n_members; k++) {
+            for (int32_t t = 0; t < group->members[k].now.n_topics; t++) {
+                groups_mark_topic(topics, group->members[k].now.topics[t].name, is_used);
             }
+        }
+        for (int32_t k = 0; group->history != NULL && k < group->history->n_positions; k++) {
+            groups_mark_topic(topics, group->history->positions[k].topic, is_used);
         }
     }
     for (size_t i = 0; i < topics->n; i++) {
@@ -652,20 +666,11 @@ int64_t group_partition_lag(const struct topics *topics, const struct group_comm
     return commit->lag >= 0 ? commit->lag : end < 0 ? -1 : max_i64(0, end - commit->offset);
 }
 
-int64_t group_lag(const struct topics *topics, const struct group *group)
-{
-    int64_t lag = 0;
-    for (int32_t i = 0; i < group->n_commits && lag >= 0; i++) {
-        int64_t own = group_partition_lag(topics, &group->commits[i]);
-        lag = own < 0 ? -1 : lag + own;
-    }
-    return lag;
-}
-
 int64_t groups_end(const struct topics *topics, const struct group_commit *commit)
 {
     const struct topic *topic = topics_find(topics, commit->topic);
-    bool is_there = topic != NULL && commit->partition < topic->metadata->n_partitions;
+    bool is_there = topic != NULL && commit->partition >= 0 &&
+                    commit->partition < topic->metadata->n_partitions;
     return is_there ? topic->stats[commit->partition].end : -1;
 }
 
@@ -705,23 +710,4 @@ int32_t group_assignment_size(const struct group_assignment *assignment)
         n += assignment->topics[i].n_partitions;
     }
     return n;
-}
-
-void groups_read_rebalances(struct admin *admin, const struct groups *groups)
-{
-    struct client_call **calls = arena_zalloc_array(&admin->arena, groups->n, sizeof *calls);
-    for (size_t i = 0; i < groups->n; i++) {
-        struct group *group = &groups->items[i];
-        const struct describe_health_request request = { .groups = &group->id, .n_groups = 1 };
-        if (group->state.data != NULL) { /* the coordinator has responded before */
-            calls[i] = admin_begin(admin, &wire_describe_health, 1, group->node, &request);
-        }
-    }
-    for (size_t i = 0; i < groups->n; i++) {
-        const struct describe_health_response *response =
-            calls[i] != NULL ? admin_try(admin, calls[i]) : NULL;
-        if (response != NULL && response->n_rebalances == 1 && response->rebalances->age_ms >= 0) {
-            groups->items[i].rebalance = response->rebalances;
-        }
-    }
 }

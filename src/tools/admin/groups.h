@@ -5,6 +5,7 @@
 
 #include "topics.h"
 
+#include <chronik/base/progress.h>
 #include <chronik/client/membership.h>
 
 struct group_commit {
@@ -14,6 +15,19 @@ struct group_commit {
     int32_t leader_epoch; /* -1: unknown */
     int64_t behind_ms;    /* age of the oldest unread record; -1: unknown */
     int64_t lag;          /* as a share coordinator reports it; -1: the distance to the end */
+    int64_t next_record;  /* the offset of that oldest unread record; -1: unknown */
+};
+
+/* A partition that the group has committed or is assigned. */
+struct group_position {
+    struct text topic;
+    int32_t partition;
+    struct group_commit *commit; /* NULL: there is none */
+    struct progress_facts facts;
+    struct progress_verdict verdict;
+    int64_t unchanged_ms;      /* since the committed offset last changed; -1: unknown */
+    int64_t retention_left_ms; /* for the oldest unread record; -1: unlimited or unknown */
+    int64_t retention_bytes;   /* of the topic, if records are unread; 0: unlimited or unknown */
 };
 
 struct group_assignment {
@@ -42,7 +56,9 @@ struct group {
     int32_t n_members; /* -1: its coordinator does not know the group */
     struct group_commit *commits;
     int32_t n_commits;
-    const struct describe_health_response_rebalance *rebalance; /* NULL: unknown */
+    const struct describe_health_response_rebalance *history; /* NULL: unknown */
+    struct group_position *positions;                         /* sorted; after groups_judge() */
+    size_t n_positions;
 };
 
 struct groups {
@@ -73,15 +89,24 @@ void *group_request(struct admin *admin, const struct group *group, const struct
 /* Reads members and offsets; the offsets are sorted. Fails like groups_list(). */
 bool groups_read(struct admin *admin, const struct topics *topics, struct groups *groups);
 
-/* Measures the topics for which the groups have offsets. */
+/* Measures the topics that the groups have committed or are assigned. */
 void groups_measure(struct admin *admin, const struct topics *topics, const struct groups *groups);
 
-/* Sets `behind_ms` of the partitions whose lag exceeds `lag_above`. */
+/* Sets `history` where the coordinator tells it. Reports no failures. */
+void groups_read_history(struct admin *admin, const struct topics *topics,
+                         const struct groups *groups);
+
+/* Sets `positions`. The topics must be measured after the offsets and histories are read. */
+void groups_judge_measured(struct admin *admin, const struct topics *topics,
+                           const struct groups *groups);
+
+/* Reads the histories, measures the topics, and sets `positions`. */
+void groups_judge(struct admin *admin, const struct topics *topics, const struct groups *groups);
+
+/* After groups_judge(): sets `behind_ms`, `next_record` and the retention of the partitions whose
+ * lag exceeds `lag_above`. */
 void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
                              const struct groups *groups, int64_t lag_above);
-
-/* Sets `rebalance` where the coordinator knows the last rebalance. Reports no failures. */
-void groups_read_rebalances(struct admin *admin, const struct groups *groups);
 
 /* Returns true if the group has neither members nor offsets. Coordinators describe unknown groups
  * as empty ones. */
@@ -98,8 +123,40 @@ struct group *groups_get(const struct groups *groups, struct text id);
 /* Returns -1 if the end of the partition is unknown. */
 int64_t group_partition_lag(const struct topics *topics, const struct group_commit *commit);
 
-/* The sum over the committed partitions; -1 if the end of one is unknown. */
-int64_t group_lag(const struct topics *topics, const struct group *group);
+/* Returns NULL if the group has neither committed the partition nor been assigned it. */
+struct group_position *group_position(const struct group *group, struct text topic,
+                                      int32_t partition);
+
+struct progress_sum positions_sum(const struct group_position *positions, size_t n);
+
+/* Both return -1 if the lag is unknown. */
+int64_t groups_sum_lag(const struct group_position *positions, size_t n);
+static inline int64_t group_lag(const struct group *group)
+{
+    return groups_sum_lag(group->positions, group->n_positions);
+}
+
+/* Return the partition that is furthest from healthy, and the name of its state; or else null. */
+const struct group_position *group_worst(const struct group *group);
+struct text group_verdict(const struct group *group);
+
+static inline bool position_warns(const struct group_position *p)
+{
+    return p->verdict.warns || p->verdict.is_expiring;
+}
+
+static inline bool group_rebalances_often(const struct group *group)
+{
+    return group->history != NULL && group->history->is_frequent;
+}
+
+/* Both return words such as "stalled, rebalancing", or null if nothing needs attention. */
+struct text positions_warning(struct admin *admin, const struct group *group,
+                              const struct group_position *positions, size_t n);
+static inline struct text group_warning(struct admin *admin, const struct group *group)
+{
+    return positions_warning(admin, group, group->positions, group->n_positions);
+}
 
 /* The end of the partition; -1: unknown. */
 int64_t groups_end(const struct topics *topics, const struct group_commit *commit);

@@ -1,7 +1,7 @@
 /* Measures time lag: the age of the first record that a consumer would receive from the committed
  * offset, or zero if there is none. Brokers do not report it, so the smallest possible fetch reads
  * one batch, and further fetches skip markers, aborted records and empty batches. Records of open
- * transactions count. */
+ * transactions count. That age also tells how long the retention leaves the record. */
 #include "fetch.h"
 #include "groups.h"
 
@@ -37,7 +37,7 @@ static void lag_prepare(struct lag_probe *b, const struct topic *topic, struct g
 
 /* Finds the batch's first record at or above `offset` that consumers receive. */
 static bool lag_find_record(const struct fetch_response_partition *in, const struct batch *batch,
-                            int64_t offset, int64_t *ret_timestamp)
+                            int64_t offset, struct record *ret_record)
 {
     bool is_hidden = (batch->attributes & BATCH_CONTROL) != 0, is_found = false;
     for (int32_t i = 0; i < in->n_aborted_transactions; i++) {
@@ -47,7 +47,7 @@ static bool lag_find_record(const struct fetch_response_partition *in, const str
     }
     struct codec_scratch scratch = { 0 };
     struct record_iter it;
-    struct record record = { .timestamp = batch->max_timestamp };
+    struct record record = { .offset = offset, .timestamp = batch->max_timestamp };
     if (!is_hidden) { /* a batch that cannot be read counts with its newest timestamp */
         is_found = record_iter_init(&it, batch, LAG_INFLATED_MAX, &scratch) != 0;
     }
@@ -56,7 +56,7 @@ static bool lag_find_record(const struct fetch_response_partition *in, const str
     }
     codec_scratch_release(&scratch);
     if (is_found) {
-        *ret_timestamp = record.timestamp;
+        *ret_record = (struct record){ .offset = record.offset, .timestamp = record.timestamp };
     }
     return is_found;
 }
@@ -69,11 +69,13 @@ static bool lag_read(struct lag_probe *b, int64_t now_ms)
     if (in == NULL || in->error != KAFKA_NONE) {
         return false;
     }
-    int64_t *offset = &b->partition.fetch_offset, timestamp;
+    int64_t *offset = &b->partition.fetch_offset;
+    struct record next;
     struct batch batch;
     if (batch_parse(in->records.view, &batch) == KAFKA_NONE) {
-        if (lag_find_record(in, &batch, *offset, &timestamp)) {
-            b->commit->behind_ms = timestamp >= 0 ? max_i64(0, now_ms - timestamp) : -1;
+        if (lag_find_record(in, &batch, *offset, &next)) {
+            b->commit->behind_ms = next.timestamp >= 0 ? max_i64(0, now_ms - next.timestamp) : -1;
+            b->commit->next_record = next.offset;
             return false;
         }
         *offset = batch_last_offset(&batch) + 1;
@@ -109,11 +111,54 @@ static void lag_run(struct admin *admin, struct lag_probe *probes, size_t n, str
     }
 }
 
+/* Returns -1 unless the setting is a known limit. */
+static int64_t lag_limit(const struct text *values, size_t i)
+{
+    int64_t limit;
+    return values != NULL && values[i].len > 0 && text_to_i64(values[i], &limit) ? limit : -1;
+}
+
+/* `probed` has the topics with unread records. */
+static void lag_measure_retention(struct admin *admin, const struct topics *probed,
+                                  const struct groups *groups)
+{
+    bool was_quiet = admin->is_quiet;
+    admin->is_quiet = true;
+    const struct text *policies = topics_setting(admin, probed, "cleanup.policy");
+    const struct text *ms = policies != NULL ? topics_setting(admin, probed, "retention.ms") : NULL;
+    const struct text *bytes = ms != NULL ? topics_setting(admin, probed, "retention.bytes") : NULL;
+    admin->is_quiet = was_quiet;
+    for (size_t g = 0; g < groups->n && policies != NULL; g++) {
+        for (size_t i = 0; i < groups->items[g].n_positions; i++) {
+            struct group_position *p = &groups->items[g].positions[i];
+            const struct topic *topic = topics_find(probed, p->topic);
+            size_t t = topic != NULL ? (size_t)(topic - probed->items) : 0;
+            if (topic == NULL || p->commit == NULL || p->commit->next_record < 0 ||
+                policies[t].len == 0 || text_is(policies[t], "compact")) {
+                continue;
+            }
+            int64_t limit_ms = lag_limit(ms, t), age_ms = p->commit->behind_ms;
+            p->retention_bytes = max_i64(lag_limit(bytes, t), 0);
+            if (limit_ms < 0 || age_ms < 0) {
+                continue;
+            }
+            p->retention_left_ms = max_i64(limit_ms - age_ms, 0);
+            /* The leader has not told, or the record is only in the bucket. */
+            if (p->facts.expiring_end < 0 && p->commit->lag < 0 &&
+                age_ms > limit_ms / 100 * PROGRESS_EXPIRING_PERCENT) {
+                p->facts.expiring_end = p->facts.end;
+                p->verdict = progress_judge(&p->facts);
+            }
+        }
+    }
+}
+
 void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
                              const struct groups *groups, int64_t lag_above)
 {
     struct lag_probe *asked = admin_items(admin, LAG_IN_FLIGHT, lag_probe);
     struct arena arena;
+    bool *is_probed = arena_zalloc_array(&admin->arena, topics->n + 1, sizeof *is_probed);
     size_t n = 0;
     arena_init(&arena, 0);
     for (size_t g = 0; g < groups->n; g++) {
@@ -124,7 +169,9 @@ void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
             if (lag <= max_i64(0, lag_above) || groups_end(topics, commit) < 0) {
                 continue;
             }
-            lag_prepare(&asked[n++], topics_find(topics, commit->topic), commit);
+            const struct topic *topic = topics_find(topics, commit->topic);
+            is_probed[topic - topics->items] = true;
+            lag_prepare(&asked[n++], topic, commit);
             if (n == LAG_IN_FLIGHT) {
                 lag_run(admin, asked, n, &arena);
                 n = 0;
@@ -133,4 +180,11 @@ void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
     }
     lag_run(admin, asked, n, &arena);
     arena_release(&arena);
+    struct topics probed = { topics->metadata, admin_items(admin, topics->n, topic), 0 };
+    for (size_t i = 0; i < topics->n; i++) {
+        if (is_probed[i]) {
+            probed.items[probed.n++] = topics->items[i];
+        }
+    }
+    lag_measure_retention(admin, &probed, groups);
 }

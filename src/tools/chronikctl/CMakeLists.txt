@@ -66,6 +66,7 @@ chronik_layer(ctl
     commands/generate/deploy.c
     commands/generate/generate.c
     commands/groups/blocked.c
+    commands/groups/explain.c
     commands/groups/dead_letters.c
     commands/groups/group_change.c
     commands/groups/groups.c

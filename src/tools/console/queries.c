@@ -138,11 +138,11 @@ static void query_lags(struct shell *shell, size_t n_words, char *const *words)
         return;
     }
     groups_read(shell->admin, &topics, &groups);
-    groups_measure(shell->admin, &topics, &groups);
+    groups_judge(shell->admin, &topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         struct text last = TEXT_NULL; /* the offsets are sorted by topic */
-        int64_t lag = group_lag(&topics, group), n_topics = 0;
+        int64_t lag = group_lag(group), n_topics = 0;
         for (int32_t k = 0; k < group->n_commits; k++) {
             const struct group_commit *commit = &group->commits[k];
             n_topics += !text_equal(last, commit->topic);

@@ -113,12 +113,6 @@ def a_name_cannot_begin_a_line_of_a_message(operator: Operator, cluster: Cluster
     contains(operator.fail("topic", "create", code=MISUSED), "\nusage: ")
 
 
-def leave(connection, group: str, member: str, reason: str) -> None:
-    """LeaveGroup v5."""
-    body = b"\0" + compact(group) + b"\2" + compact(member) + b"\0" + compact(reason) + b"\0\0"
-    same(wire.request(connection, 13, 5, body)[5:7], b"\0\0")
-
-
 def rebalances_are_explained(operator: Operator, cluster: Cluster) -> None:
     def reason(group: str) -> str:
         return operator.read("group", "describe", group)[0]["rebalance_reason"]
@@ -131,7 +125,7 @@ def rebalances_are_explained(operator: Operator, cluster: Cluster) -> None:
     member = groups.Coordinator(cluster, "classic").become_member()["member"]
     same(reason("classic"), "a member joined" + client + member)
     with cluster.connect(1) as connection:
-        leave(connection, "classic", member, "too slow\x1b")
+        same(groups.leave(connection, "classic", {"member": member}, "too slow\x1b"), 0)
     left = "a member left" + client + member + ' reason="too slow?"'
     contains(operator.fail("group", "describe", "classic", code=DONE), " ago: " + left)
     wait_until(lambda: left + " group=classic" in cluster[1].output(), 30, "the leave is logged")
@@ -151,7 +145,7 @@ def joins_are_logged_at_a_bounded_rate(_: Operator, cluster: Cluster) -> None:
     def join_and_leave() -> list[str]:
         nonlocal changes
         member = coordinator.ask(groups.join, "", 300000, "instance")["member"]
-        leave(connection, "busy", member, "")
+        same(groups.leave(connection, "busy", {"member": member}), 0)
         changes += 2
         return re.findall(r"a member (?:joined|left) .* others=(\d+)", cluster[1].output())
 

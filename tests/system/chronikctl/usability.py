@@ -219,7 +219,9 @@ def newer_groups_are_shown_like_classic_ones(operator: Operator, cluster: Cluste
         wait_until(functools.partial(owns_all, group), 30, "the member owns the topic", pause=0.2)
         member, = operator.read("group", "members", group)
         row, = operator.read("group", "list", group)
-        offset, = operator.read("group", "describe", group)
+        offset, *others = operator.read("group", "describe", group)
+        if [(one["verdict"], one["waiting"]) for one in others] != [("never-committed", 0)] * 2:
+            raise Failed("the assigned partitions without commits: %s" % others)
         if (member["protocol"], member["lag"], row["type"], row["lag"], offset["member"]) != \
                 (kind, 1, kind, 1, "member-1") or member["epoch"] < 1 or row["epoch"] < 1:
             raise Failed("%s\n%s\n%s" % (member, row, offset))

@@ -10,7 +10,7 @@ add_dependencies(docs metrics_md troubleshooting_md)
 
 # With Debian's package `prometheus`.
 system_test(monitoring/prometheus prometheus_test --suite healthy)
-foreach(suite outage disks limits losses clocks load buckets mirrors)
+foreach(suite outage disks limits losses clocks groups load buckets mirrors)
   system_test(monitoring/alerts_${suite} prometheus_test --suite ${suite})
 endforeach()
 
@@ -33,5 +33,6 @@ endforeach()
 chronik_scenarios(advice advice_test)
 chronik_scenarios(local_node local_node_test)
 chronik_scenarios(incidents incidents_test)
+chronik_scenarios(progress progress_test)
 chronik_scenarios(fairness fairness_test)
 chronik_scenarios(oauth_keys oauth_keys_test)

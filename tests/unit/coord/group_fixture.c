@@ -501,8 +501,9 @@ bool fixture_group_is_empty(void *fx)
 
 void fixture_assert_rebalance(const struct group_fixture *fx, const char *prefix)
 {
-    int64_t age_ms;
-    struct text reason = text_of(groups_last_rebalance(fx->groups, text_of("g"), &age_ms));
+    struct describe_health_response_rebalance history = { 0 };
+    groups_describe_history(fx->groups, text_of("g"), &history);
+    struct text reason = history.reason;
     if (!text_starts_with(reason, prefix)) {
         fail_msg("the reason for the last rebalance is: %.*s", TEXT_ARG(reason));
     }

@@ -35,6 +35,9 @@ void classic_move(struct classic_group *group, enum group_state state)
     state_move(GROUP_STATES, &group->state, state);
     group->state_since_ms = loop_wall_ms(group->groups->log->loop);
     classic_check_invariants(group);
+    if (state == GROUP_STABLE) {
+        group_note_assignment(group->base);
+    }
 }
 
 struct classic_group *classic_find(const struct groups *groups, struct text id)

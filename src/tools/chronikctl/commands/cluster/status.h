@@ -95,8 +95,8 @@ void status_check_warnings(struct status *s);
 
 /* ---- status_consumers.c -----------------------------------------------------------------------*/
 
-/* Adds a row for the group with the largest lag, and another row for offsets that are beyond the
- * end of their partition. The check is left out for a user that may not list groups. */
+/* Adds a row for the group with the largest lag, and a row for each kind of warning about
+ * groups. The checks are left out for a user that may not list groups. */
 void status_check_lag(struct status *s);
 
 /* Adds a row if a transaction hangs, or is overdue. It needs the reports. */

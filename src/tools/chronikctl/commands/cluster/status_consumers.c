@@ -4,9 +4,7 @@
 
 #include "tools/admin/hanging.h"
 #include "tools/chronikctl/commands/groups/blocked.h"
-
-#include <chronik/meta/mirror.h>
-#include <errno.h>
+#include "tools/chronikctl/commands/groups/explain.h"
 
 /* Names the transactions in `what`, and adds a finding for each. */
 static void status_find_transactions(struct status *s, enum problem problem, const char *kind,
@@ -62,72 +60,76 @@ void status_check_transactions(struct status *s)
     }
 }
 
-/* Returns true unless the topic is known to have no running mirror, whose offsets may arrive before
- * their records. */
-static bool status_may_be_mirrored(struct admin *admin, struct text topic)
-{
-    const struct describe_mirrors_request request = { .topics = &topic, .n_topics = 1 };
-    const struct client_call *call =
-        admin_begin(admin, &wire_describe_mirrors, 0, CLIENT_ANY, &request);
-    const struct describe_mirrors_response *response = admin_try(admin, call);
-    if (response == NULL) {
-        return call->error != -EPROTONOSUPPORT;
-    }
-    if (response->error != KAFKA_NONE) {
-        return response->error != KAFKA_UNSUPPORTED_VERSION;
-    }
-    return response->n_topics > 0 && response->topics->state != MIRROR_STOPPED;
-}
-
-/* Names the group with its first such offset. */
-static void status_name_group(struct status *s, const struct group *group,
-                              const struct group_commit *first)
-{
-    buf_printf(
-        &s->what,
-        "%sgroup %.*s will skip records: it has committed %lld in %.*s-%d, which ends at %lld",
-        s->what.len > 0 ? "; " : "", TEXT_ARG(group->id), (long long)first->offset,
-        TEXT_ARG(first->topic), first->partition, (long long)groups_end(&s->view.topics, first));
-}
-
-/* Adds a row if a committed offset is beyond the end of its partition. The ends must have been read
- * after the offsets. */
+/* Adds a row if a committed offset is beyond the end of its partition. */
 static void status_check_offsets(struct status *s, const struct groups *groups)
 {
-    const struct topics *topics = &s->view.topics;
-    struct admin *admin = &s->ctl->admin;
-    bool *is_asked = arena_zalloc_array(&admin->arena, topics->n, sizeof *is_asked);
-    bool *is_exempt = arena_zalloc_array(&admin->arena, topics->n, sizeof *is_exempt);
     int64_t n = 0;
-    for (size_t i = 0; i < groups->n; i++) {
-        const struct group_commit *first = NULL;
-        for (int32_t k = 0; k < groups->items[i].n_commits; k++) {
-            const struct group_commit *commit = &groups->items[i].commits[k];
-            int64_t end = groups_end(topics, commit);
-            if (end < 0 || commit->offset <= end) {
-                continue;
+    for (const struct group *group = groups->items; group < groups->items + groups->n; group++) {
+        const struct group_position *first = NULL;
+        for (size_t k = 0; k < group->n_positions; k++) {
+            const struct group_position *p = &group->positions[k];
+            if (p->verdict.state == PROGRESS_BEYOND_END) {
+                struct finding *f = status_find(s, PROBLEM_OFFSET_BEYOND_END, -1);
+                f->fact.topic = p->topic;
+                f->fact.partition = p->partition;
+                f->fact.value = group->id;
+                first = first != NULL ? first : p;
             }
-            size_t t = (size_t)(topics_find(topics, commit->topic) - topics->items);
-            if (!is_asked[t]) {
-                is_asked[t] = true;
-                is_exempt[t] = status_may_be_mirrored(admin, commit->topic);
-            }
-            if (is_exempt[t]) {
-                continue;
-            }
-            struct finding *f = status_find(s, PROBLEM_OFFSET_BEYOND_END, -1);
-            f->fact.topic = commit->topic;
-            f->fact.partition = commit->partition;
-            f->fact.value = groups->items[i].id;
-            first = first != NULL ? first : commit;
         }
         if (first != NULL && n++ < STATUS_NAMED_MAX) {
-            status_name_group(s, &groups->items[i], first);
+            buf_printf(&s->what,
+                       "%sgroup %.*s will skip records: it has committed %lld in %.*s-%d, which "
+                       "ends at %lld",
+                       n > 1 ? "; " : "", TEXT_ARG(group->id), (long long)first->facts.committed,
+                       TEXT_ARG(first->topic), first->partition, (long long)first->facts.end);
         }
     }
     if (n > 0) {
         buf_printf(&s->what, "%s", n > STATUS_NAMED_MAX ? "; …" : "");
         status_put(s, HEALTH_OFFSET_BEYOND_END, true, n);
+    }
+}
+
+/* Returns the partition with the greatest lag among those that meet the condition, or NULL. */
+static const struct group_position *status_find_position(const struct group *group,
+                                                         enum health_condition condition)
+{
+    const struct group_position *found = NULL;
+    for (size_t i = 0; i < group->n_positions; i++) {
+        const struct progress_verdict *v = &group->positions[i].verdict;
+        bool meets = condition == HEALTH_GROUP_STUCK
+                         ? v->warns && v->state < PROGRESS_BELOW_START
+                         : v->is_expiring || v->state == PROGRESS_BELOW_START;
+        if (meets && (found == NULL || v->at_least > found->verdict.at_least)) {
+            found = &group->positions[i];
+        }
+    }
+    return found;
+}
+
+/* Adds a row for the groups that meet the condition. */
+static void status_check_verdicts(struct status *s, const struct groups *groups,
+                                  enum health_condition condition)
+{
+    bool of_members = condition == HEALTH_GROUP_REBALANCING;
+    int64_t n = 0;
+    for (const struct group *group = groups->items; group < groups->items + groups->n; group++) {
+        const struct group_position *p = of_members ? NULL : status_find_position(group, condition);
+        if (!(of_members ? group_rebalances_often(group) : p != NULL) || n++ >= STATUS_NAMED_MAX) {
+            continue;
+        }
+        buf_printf(&s->what, "%sgroup ", n > 1 ? "; " : "");
+        if (p != NULL) {
+            explain_verdict(group, p, &s->what);
+        } else {
+            buf_printf(&s->what, "%.*s has rebalanced %lld times in ten minutes",
+                       TEXT_ARG(group->id), (long long)group->history->recent);
+        }
+        status_advise(s, ADVISE(ADVICE_DESCRIBE_GROUP, &s->ctl->admin.arena, .value = group->id));
+    }
+    if (n > 0) {
+        buf_printf(&s->what, "%s", n > STATUS_NAMED_MAX ? "; …" : "");
+        status_put(s, condition, true, n);
     }
 }
 
@@ -168,7 +170,7 @@ void status_check_lag(struct status *s)
     const struct topics *topics = &s->view.topics;
     struct groups groups;
     const struct group *worst = NULL;
-    int64_t most = 0;
+    int64_t most = 0, n_unknown = 0;
     int code = ctl->shell.code;
     bool is_quiet = ctl->shell.is_quiet;
     if (status_coordinator_stalls(s)) {
@@ -182,21 +184,31 @@ void status_check_lag(struct status *s)
     if (!is_known || groups.n == 0) {
         return;
     }
-    groups_measure(&ctl->admin, topics, &groups);
+    groups_judge(&ctl->admin, topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
-        int64_t lag = group_lag(topics, &groups.items[i]);
-        worst = lag > most ? &groups.items[i] : worst;
-        most = max_i64(most, lag);
+        const struct group *group = &groups.items[i];
+        const struct progress_sum sum = positions_sum(group->positions, group->n_positions);
+        n_unknown += sum.lacks_lag;
+        worst = sum.at_least > most ? group : worst;
+        most = max_i64(most, sum.at_least);
+    }
+    if (n_unknown > 0) {
+        buf_printf(&s->what, "unknown for %lld group%s; ", (long long)n_unknown,
+                   n_unknown == 1 ? "" : "s");
     }
     if (worst != NULL) {
-        buf_printf(&s->what, "%lld record%s at most: chronikctl group describe %s", (long long)most,
-                   most == 1 ? "" : "s", text_starts_with(worst->id, "-") ? "-- " : "");
+        buf_printf(&s->what, "%lld record%s at most%s: chronikctl group describe %s",
+                   (long long)most, most == 1 ? "" : "s", n_unknown > 0 ? " are known" : "",
+                   text_starts_with(worst->id, "-") ? "-- " : "");
         text_put_shell(worst->id, &s->what);
     } else {
-        buf_printf(&s->what, "no group is behind");
+        buf_printf(&s->what, "no group is %sbehind", n_unknown > 0 ? "known to be " : "");
     }
     status_put(s, HEALTH_GROUP_BLOCKED, status_note_blockers(s, &groups), most);
     if (s->view.controller >= 0) { /* else the ends may be those of replaced leaders */
         status_check_offsets(s, &groups);
+        status_check_verdicts(s, &groups, HEALTH_GROUP_STUCK);
+        status_check_verdicts(s, &groups, HEALTH_GROUP_OVERTAKEN);
     }
+    status_check_verdicts(s, &groups, HEALTH_GROUP_REBALANCING);
 }

@@ -152,8 +152,8 @@ static void top_put_topics(const struct cluster_view *view, struct top_sample *n
     buf_release(&rate);
 }
 
-static void top_put_groups(const struct topics *topics, const struct groups *groups,
-                           struct top_sample *now, const struct top_sample *old)
+static void top_put_groups(const struct groups *groups, struct top_sample *now,
+                           const struct top_sample *old)
 {
     struct output *output = &now->tables[TOP_GROUPS];
     now->groups = arena_zalloc_array(&now->arena, groups->n, sizeof *now->groups);
@@ -165,7 +165,7 @@ static void top_put_groups(const struct topics *topics, const struct groups *gro
         }
         const struct top_counter *then = top_earlier(c, old->groups, old->n_groups);
         output_text(output, group->id);
-        output_number(output, group_lag(topics, group));
+        output_number(output, group_lag(group));
         output_number(output, then != NULL ? top_rate(c->offsets - then->offsets, now, old) : -1);
         output_number(output, group->n_members);
         output_text(output, group->state);
@@ -197,8 +197,10 @@ bool top_sample_take(struct ctl *ctl, struct top_sample *sample)
     }
     groups_list(&ctl->admin, view.topics.metadata, &groups);
     groups_read(&ctl->admin, &view.topics, &groups);
+    groups_read_history(&ctl->admin, &view.topics, &groups);
     uint64_t at_ns = loop_clock_ns(ctl->admin.loop);
     topics_measure(&ctl->admin, &view.topics);
+    groups_judge_measured(&ctl->admin, &view.topics, &groups);
     clients_read(ctl, view.topics.metadata, &clients);
 
     *sample = (struct top_sample){ .at_ns = at_ns, .lacks_clients = clients.unsupported >= 0 };
@@ -211,7 +213,7 @@ bool top_sample_take(struct ctl *ctl, struct top_sample *sample)
     }
     top_put_nodes(ctl, &view, &clients, &sample->tables[TOP_NODES]);
     top_put_topics(&view, sample, &old);
-    top_put_groups(&view.topics, &groups, sample, &old);
+    top_put_groups(&groups, sample, &old);
     for (size_t at = 0, n; at < clients.n; at += n) {
         n = clients_span(&clients, at);
         if (!top_is_admin_tool(&clients.items[at], n)) {

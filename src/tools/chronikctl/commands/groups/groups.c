@@ -1,8 +1,8 @@
 /* chronikctl group list and describe. The lag of a partition is the distance from the committed
  * offset to the end. */
 #include "blocked.h"
+#include "explain.h"
 #include "tools/chronikctl/commands/settings.h"
-#include "tools/shell/units.h"
 
 /* Returns true after reporting that the group's members and offsets are unknown. */
 static bool groups_refuse_unavailable(struct ctl *ctl, const struct group *group)
@@ -16,8 +16,8 @@ static bool groups_refuse_unavailable(struct ctl *ctl, const struct group *group
 
 /* ---- list -------------------------------------------------------------------------------------*/
 
-/* Returns true if a row with this lag is shown. With --lag-above such a row also sets the exit
- * code. */
+/* Returns true if a row with at least this lag is shown. With --lag-above such a row also sets the
+ * exit code. */
 static bool groups_lag_counts(struct ctl *ctl, int64_t lag)
 {
     if (!args_has(&ctl->args, FLAG_LAG_ABOVE)) {
@@ -46,11 +46,13 @@ void run_group_list(struct ctl *ctl)
     }
     groups.n = n;
     groups_read(&ctl->admin, &topics, &groups);
-    groups_measure(&ctl->admin, &topics, &groups);
+    groups_judge(&ctl->admin, &topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
-        int64_t lag = groups_refuse_unavailable(ctl, group) ? -1 : group_lag(&topics, group);
-        if (!groups_lag_counts(ctl, lag)) {
+        struct progress_sum sum = positions_sum(group->positions, group->n_positions);
+        bool is_unavailable = groups_refuse_unavailable(ctl, group);
+        int64_t lag = is_unavailable ? -1 : progress_lag(&sum);
+        if (!groups_lag_counts(ctl, is_unavailable ? -1 : sum.at_least)) {
             continue;
         }
         output_text(&ctl->output, group->id);
@@ -63,35 +65,52 @@ void run_group_list(struct ctl *ctl)
         output_text(&ctl->output, group->assignor.len > 0 ? group->assignor : TEXT_NULL);
         output_number(&ctl->output, group->node);
         int64_t max_lag = 0;
-        for (int32_t k = 0; k < group->n_commits; k++) {
-            max_lag = max_i64(max_lag, group_partition_lag(&topics, &group->commits[k]));
+        for (size_t k = 0; k < group->n_positions; k++) {
+            max_lag = max_i64(max_lag, group->positions[k].verdict.lag);
         }
         output_number(&ctl->output, lag >= 0 ? max_lag : -1);
+        output_text(&ctl->output, group_verdict(group));
+        output_text(&ctl->output, group_warning(&ctl->admin, group));
+        output_number(&ctl->output, group->history != NULL ? group->history->recent : -1);
     }
 }
 
 /* ---- describe ---------------------------------------------------------------------------------*/
 
-static void groups_put_commit(struct ctl *ctl, const struct topics *topics,
-                              const struct group *group, const struct group_commit *commit)
+static void groups_put_position(struct ctl *ctl, const struct group *group,
+                                const struct group_position *p)
 {
-    const struct group_member *reader = group_owner(group, commit->topic, commit->partition);
-    int64_t end = groups_end(topics, commit), lag = group_partition_lag(topics, commit);
-    if (!groups_lag_counts(ctl, lag)) {
+    const struct describe_health_response_rebalance *history =
+        group->history != NULL ? group->history : &describe_health_response_rebalance_default;
+    struct output *output = &ctl->output;
+    if (!groups_lag_counts(ctl, p->verdict.at_least)) {
         return;
     }
-    output_text(&ctl->output, group->id);
-    output_text(&ctl->output, commit->topic);
-    output_number(&ctl->output, commit->partition);
-    output_number(&ctl->output, commit->offset);
-    output_number(&ctl->output, end);
-    output_number(&ctl->output, lag);
-    output_number(&ctl->output, commit->behind_ms);
-    output_text(&ctl->output, reader != NULL ? reader->client : TEXT_NULL);
-    output_text(&ctl->output, reader != NULL ? reader->host : TEXT_NULL);
-    output_text(&ctl->output, reader != NULL ? reader->id : TEXT_NULL);
-    output_number(&ctl->output, group->rebalance != NULL ? group->rebalance->age_ms : -1);
-    output_text(&ctl->output, group->rebalance != NULL ? group->rebalance->reason : TEXT_NULL);
+    const struct group_member *reader = group_owner(group, p->topic, p->partition);
+    output_text(output, group->id);
+    output_text(output, p->topic);
+    output_number(output, p->partition);
+    output_number(output, p->facts.committed);
+    output_number(output, p->facts.end);
+    output_number(output, p->verdict.lag);
+    output_number(output, p->commit != NULL ? p->commit->behind_ms : -1);
+    output_text(output, reader != NULL ? reader->client : TEXT_NULL);
+    output_text(output, reader != NULL ? reader->host : TEXT_NULL);
+    output_text(output, reader != NULL ? reader->id : TEXT_NULL);
+    output_number(output, history->age_ms);
+    output_text(output, history->age_ms >= 0 ? history->reason : TEXT_NULL);
+    output_text(output, text_of(PROGRESS_NAMES[p->verdict.state]));
+    output_text(output, positions_warning(&ctl->admin, group, p, 1));
+    output_number(output, p->facts.start);
+    output_number(output, p->verdict.lag >= 0 ? p->verdict.deleted : -1);
+    output_number(output, p->facts.waiting);
+    output_number(output, p->unchanged_ms);
+    output_number(output, p->retention_left_ms);
+    output_number(output, history->recent);
+    output_number(output, history->departed_ms);
+    output_text(output, history->departed_ms >= 0 ? history->departure : TEXT_NULL);
+    output_text(output, explain_position(ctl, group, p));
+    output_text(output, explain_next_step(ctl, group, p).commands);
 }
 
 /* A script gets no notes on standard error. */
@@ -101,25 +120,21 @@ static bool groups_flags_suggest_script(const struct ctl *ctl)
            args_has(&ctl->args, FLAG_LAG_ABOVE);
 }
 
-static void groups_note_rebalance(struct ctl *ctl, const struct group *group)
+static void groups_explain(struct ctl *ctl, const struct topics *topics,
+                           const struct groups *groups)
 {
-    struct buf age = { 0 };
-    if (group->rebalance == NULL || groups_flags_suggest_script(ctl)) {
-        return;
+    struct blockers found = { .n = 0 }; /* in the order of the groups */
+    if (ctl->shell.code == CTL_OK) {
+        found = blockers_find(&ctl->admin, topics, groups);
     }
-    units_put_time(group->rebalance->age_ms, &age);
-    ctl_note(ctl, "%.*s last rebalanced %.*s ago: %.*s", TEXT_ARG(group->id), (int)age.len,
-             (char *)age.data, TEXT_ARG(group->rebalance->reason));
-    buf_release(&age);
-}
-
-static void groups_warn_of_blockers(struct ctl *ctl, const struct topics *topics,
-                                    const struct groups *groups)
-{
-    struct blockers found = blockers_find(&ctl->admin, topics, groups);
-    for (size_t i = 0; i < found.n; i++) {
-        ctl_note(ctl, "warning: %s; %s", blocked_cause(ctl, &found.items[i]).data,
-                 blocked_advice(ctl, &found.items[i]).text.data);
+    for (size_t i = 0, k = 0; i < groups->n; i++) {
+        bool is_blocked = k < found.n && found.items[k].group == &groups->items[i];
+        explain_group(ctl, &groups->items[i], is_blocked);
+        if (is_blocked) {
+            ctl_note(ctl, "warning: %s; %s", blocked_cause(ctl, &found.items[k]).data,
+                     blocked_advice(ctl, &found.items[k]).text.data);
+            k++;
+        }
     }
 }
 
@@ -134,7 +149,7 @@ static bool groups_read_named(struct ctl *ctl, struct topics *topics, struct gro
     }
     groups_find_named(&ctl->admin, topics->metadata, ctl_names(ctl), groups);
     groups_read(&ctl->admin, topics, groups);
-    groups_measure(&ctl->admin, topics, groups);
+    groups_judge(&ctl->admin, topics, groups);
     for (size_t i = 0; i < groups->n; i++) {
         if (groups_refuse_unavailable(ctl, &groups->items[i])) {
             continue;
@@ -158,25 +173,23 @@ void run_group_describe(struct ctl *ctl)
         return;
     }
     struct text *ids = ctl_items(ctl, groups.n, text);
-    groups_read_rebalances(&ctl->admin, &groups);
     groups_measure_time_lag(&ctl->admin, &topics, &groups,
                             args_number(&ctl->args, FLAG_LAG_ABOVE, 0));
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         ids[i] = group->id;
-        groups_note_rebalance(ctl, group);
-        for (int32_t k = 0; k < group->n_commits; k++) {
-            groups_put_commit(ctl, &topics, group, &group->commits[k]);
+        for (size_t k = 0; k < group->n_positions; k++) {
+            groups_put_position(ctl, group, &group->positions[k]);
         }
-        if (group->n_commits == 0 && group->n_members > 0 && !ctl->output.json) {
+        if (group->n_positions == 0 && group->n_members > 0 && !ctl->output.json) {
             ctl_note(ctl,
                      "%.*s has not committed an offset yet; chronikctl group members shows its "
                      "assignment",
                      TEXT_ARG(group->id));
         }
     }
-    if (ctl->shell.code == CTL_OK && !groups_flags_suggest_script(ctl)) {
-        groups_warn_of_blockers(ctl, &topics, &groups);
+    if (!groups_flags_suggest_script(ctl)) {
+        groups_explain(ctl, &topics, &groups);
     }
     if (args_has(&ctl->args, FLAG_SETTINGS) && groups.n > 0) {
         settings_put_of(ctl, true, ids, groups.n);
@@ -229,25 +242,27 @@ static struct text groups_format_assignment(struct ctl *ctl,
     return text;
 }
 
-static void groups_put_member(struct ctl *ctl, const struct topics *topics,
-                              const struct group *group, const struct group_member *member)
+static void groups_put_member(struct ctl *ctl, const struct group *group,
+                              const struct group_member *member)
 {
     struct text now = groups_format_assignment(ctl, &member->now);
     struct text then = groups_format_assignment(ctl, &member->then);
-    int64_t lag = 0;
+    struct progress_sum sum = { .has_lag = group_assignment_size(&member->now) == 0 };
     for (int32_t t = 0; t < member->now.n_topics; t++) {
         const struct member_assignment_topic *topic = &member->now.topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
-            const struct group_commit *commit =
-                group_committed(group, topic->name, topic->partitions[i]);
-            lag += commit != NULL ? max_i64(0, group_partition_lag(topics, commit)) : 0;
+            const struct group_position *p =
+                group_position(group, topic->name, topic->partitions[i]);
+            if (p != NULL) {
+                progress_add(&sum, &p->verdict);
+            }
         }
     }
     output_text(&ctl->output, group->id);
     output_text(&ctl->output, member->client);
     output_text(&ctl->output, member->host);
     output_number(&ctl->output, member->epoch);
-    output_number(&ctl->output, lag);
+    output_number(&ctl->output, progress_lag(&sum));
     output_text(&ctl->output, now);
     output_text(&ctl->output, member->epoch < 0 || text_equal(now, then) ? TEXT_NULL
                               : then.len > 0                             ? then
@@ -265,7 +280,7 @@ void run_group_members(struct ctl *ctl)
     groups_read_named(ctl, &topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
         for (int32_t k = 0; k < groups.items[i].n_members; k++) {
-            groups_put_member(ctl, &topics, &groups.items[i], &groups.items[i].members[k]);
+            groups_put_member(ctl, &groups.items[i], &groups.items[i].members[k]);
         }
     }
 }

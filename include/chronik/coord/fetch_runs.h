@@ -1,0 +1,42 @@
+/* The records that clients have recently fetched from this node. A group that has never committed
+ * has no other sign of its position.
+ *
+ * A fetch names no group, so a client id and an address stand for the group's member. A run is a
+ * series of fetches of which each continues the previous one. The table has a fixed size, and a run
+ * that collides with another run replaces it: a count may be too low, but is never too high. */
+#ifndef CHRONIK_COORD_FETCH_RUNS_H
+#define CHRONIK_COORD_FETCH_RUNS_H
+
+#include <chronik/base/map.h>
+#include <chronik/base/text.h>
+#include <chronik/base/uuid.h>
+
+enum { FETCH_RUNS = 8192 };
+
+struct fetch_run {
+    uint64_t key;
+    int64_t first, next; /* offsets */
+    uint64_t began_ns;
+};
+
+/* Returns the same key on every node. `ip` is that of a struct net_address. */
+static inline uint64_t fetch_run_key(struct text client_id, const uint8_t ip[16],
+                                     const struct uuid *topic_id, int32_t partition)
+{
+    uint64_t seed = load_be64(ip) + 3 * load_be64(ip + 8) + load_be64(topic_id->bytes + 8) +
+                    ((uint64_t)(uint32_t)partition << 40);
+    return hash_bytes(seed, client_id.data, client_id.len) | UINT64_C(1) << 63;
+}
+
+/* Notes that the records [offset, next) were sent. */
+static inline void fetch_runs_note(struct fetch_run *runs, uint64_t key, int64_t offset,
+                                   int64_t next, uint64_t now_ns)
+{
+    struct fetch_run *run = &runs[key % FETCH_RUNS];
+    if (run->key != key || run->next != offset) {
+        *run = (struct fetch_run){ .key = key, .first = offset, .began_ns = now_ns };
+    }
+    run->next = next;
+}
+
+#endif
