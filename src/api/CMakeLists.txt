@@ -6,6 +6,7 @@ chronik_layer(api
     dispatch.c
     library.c
     long.c
+    recent.c
     request.c
     reroute.c
     reroute_rule.c

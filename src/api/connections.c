@@ -1,6 +1,7 @@
 /* The registry of client connections, and their traffic. */
 #include <chronik/api/api.h>
 
+#include <chronik/base/budget.h>
 #include <chronik/coord/share_fetch.h>
 #include <chronik/wire/api.h>
 #include <stdio.h>
@@ -94,6 +95,10 @@ void connection_refresh(struct api_connection *connection, const struct request 
     if (client_id.data != NULL && !text_equal(client_id, text_of(connection->client_id))) {
         free(connection->client_id);
         connection->client_id = text_dup(client_id);
+        connection->identity = 0;
+    }
+    if (request->entry->wire == &wire_api_versions) { /* it names the software */
+        connection->identity = 0;
     }
     if (connection_is_hammering(connection, now_ns) && list_empty(&connection->busy)) {
         list_push_back(&request->api->connections.busy, &connection->busy);
@@ -107,20 +112,76 @@ void connection_refresh(struct api_connection *connection, const struct request 
     connection->traffic.current.data_ops += connection_api_is_data_op(request->entry->wire);
 }
 
-static void topic_set_add(struct topic_set *set, const struct uuid *id)
+/* ---- what outlives a connection ---------------------------------------------------------------*/
+
+static struct recent_client connection_client(const struct api_connection *connection)
+{
+    const struct login *login = &connection->login;
+    return (struct recent_client){
+        .id = text_of(connection->client_id),
+        .software = text_of(login->software),
+        .user = text_of(login_is_done(login) ? login->user : ""),
+        .address = connection->address,
+        .has_password = login->user != NULL && login->source == LOGIN_BY_METADATA,
+    };
+}
+
+struct recent_client connection_client_of(const struct request *request)
+{
+    const struct api_connection *connection = request_connection(request);
+    struct recent_client client = { .address = request->address };
+    if (connection != NULL) {
+        client = connection_client(connection);
+    } else if (!text_is(request->principal.name, "ANONYMOUS")) {
+        client.user = request->principal.name;
+    }
+    client.id = request->header.client_id;
+    return client;
+}
+
+/* The slow path of connection_row(). */
+__attribute__((noinline)) static struct recent_row *
+connection_add_row(const struct request *request, enum recent_kind kind,
+                   const struct uuid *topic_id)
+{
+    struct api_connection *connection = request_connection(request);
+    const struct recent_client client = connection_client_of(request);
+    struct recent_row *row = recent_add(&request->api->connections.recent, kind, &client, topic_id,
+                                        loop_now_ns(request->api->loop));
+    if (connection != NULL && login_is_done(&connection->login)) {
+        connection->identity = row->identity;
+    }
+    return row;
+}
+
+/* Returns the row of the request's client, marked as seen now. */
+static inline struct recent_row *connection_row(const struct request *request,
+                                                enum recent_kind kind, const struct uuid *topic_id)
+{
+    const struct api_connection *connection = request_connection(request);
+    struct recent_row *row = connection == NULL ? NULL
+                                                : recent_touch(&request->api->connections.recent,
+                                                               kind, connection->identity, topic_id,
+                                                               loop_now_ns(request->api->loop));
+    return row != NULL ? row : connection_add_row(request, kind, topic_id);
+}
+
+/* Returns false if the set had the topic. */
+static bool topic_set_add(struct topic_set *set, const struct uuid *id)
 {
     for (unsigned i = 1; i <= set->n; i++) { /* the newest first */
         if (uuid_equal(&set->ids[(set->n_added - i) % CONNECTION_TOPICS_MAX], id)) {
-            return;
+            return false;
         }
     }
     if (set->n < CONNECTION_TOPICS_MAX) {
         set->ids = mem_realloc_array(set->ids, ++set->n, sizeof *set->ids);
     }
     set->ids[set->n_added++ % CONNECTION_TOPICS_MAX] = *id;
+    return true;
 }
 
-void connection_note_write(const struct request *request, const struct uuid *topic_id,
+void connection_note_write(const struct request *request, const struct uuid *topic_id, size_t len,
                            enum reroute_producer producer)
 {
     struct api_connection *connection = request_connection(request);
@@ -129,23 +190,101 @@ void connection_note_write(const struct request *request, const struct uuid *top
         connection->reroute.producer = producer;
         topic_set_add(&connection->written, topic_id);
     }
+    struct recent_row *row = connection_row(request, RECENT_USES, topic_id);
+    row->written_ns = row->seen_ns;
+    row->written_bytes += len;
 }
 
-void connection_note_refusal(const struct request *request, const struct uuid *topic_id)
+void connection_note_read(const struct request *request, struct topic_replicas *topic, size_t len)
 {
     struct api_connection *connection = request_connection(request);
-    if (connection != NULL) {
-        connection->last_error_topic = *topic_id;
+    topic->traffic.read_ns = loop_now_ns(request->api->loop);
+    if (connection == NULL) {
+        return;
+    }
+    connection->traffic.current.data_ops += len > 0;
+    if (topic_set_add(&connection->read, &topic->id) || len > 0) {
+        struct recent_row *row = connection_row(request, RECENT_USES, &topic->id);
+        row->read_ns = row->seen_ns;
+        row->read_bytes += len;
     }
 }
 
-void connection_note_read(const struct request *request, const struct uuid *topic_id,
-                          bool has_records)
+uint64_t *connection_poll_cursor(const struct request *request)
 {
     struct api_connection *connection = request_connection(request);
-    if (connection != NULL) {
-        connection->traffic.current.data_ops += has_records;
-        topic_set_add(&connection->read, topic_id);
+    uint64_t now_ns = loop_now_ns(request->api->loop);
+    if (connection == NULL || now_ns < connection->poll_ns) {
+        return NULL;
+    }
+    connection->poll_ns = now_ns + TRAFFIC_WINDOW_NS;
+    return &connection->poll_place;
+}
+
+void connection_note_poll(struct request *request, const struct uuid *topic_id)
+{
+    struct topic_replicas *topic = replicas_topic_by_id(request->api->replicas, topic_id);
+    if (topic != NULL && permits(request, ACL_TOPIC, text_of(topic->name), ACL_READ)) {
+        struct recent_row *row = connection_row(request, RECENT_USES, topic_id);
+        row->read_ns = topic->traffic.read_ns = row->seen_ns;
+    }
+}
+
+/* Returns true for the errors that healthy clients get at their start or after a failover. They
+ * must not hide a client's last real refusal. */
+static bool connection_error_is_routine(enum kafka_error error)
+{
+    static const enum kafka_error ROUTINE[] = {
+        KAFKA_LEADER_NOT_AVAILABLE,
+        KAFKA_NOT_LEADER_OR_FOLLOWER,
+        KAFKA_FENCED_LEADER_EPOCH,
+        KAFKA_UNKNOWN_LEADER_EPOCH,
+        KAFKA_NOT_COORDINATOR,
+        KAFKA_COORDINATOR_LOAD_IN_PROGRESS,
+        KAFKA_COORDINATOR_NOT_AVAILABLE,
+        KAFKA_MEMBER_ID_REQUIRED,
+        KAFKA_REBALANCE_IN_PROGRESS,
+        KAFKA_CONCURRENT_TRANSACTIONS,
+        KAFKA_FETCH_SESSION_ID_NOT_FOUND,
+        KAFKA_INVALID_FETCH_SESSION_EPOCH,
+    };
+    bool is_routine = false;
+    for (size_t i = 0; i < countof(ROUTINE); i++) {
+        is_routine |= error == ROUTINE[i];
+    }
+    return is_routine;
+}
+
+void connection_note_refusal(const struct request *request, const struct uuid *topic_id,
+                             enum kafka_error error)
+{
+    if (!connection_error_is_routine(error)) {
+        struct recent_row *row = connection_row(
+            request, uuid_is_zero(topic_id) ? RECENT_CONTACTS : RECENT_USES, topic_id);
+        row->error = (int16_t)error;
+        row->error_ns = row->seen_ns;
+    }
+}
+
+void connection_note_error(struct api_connection *connection, const struct request *request)
+{
+    const struct wire_api *api = request->entry->wire;
+    enum kafka_error error = (enum kafka_error)request->encoded_error;
+    connection->errors++;
+    connection->last_error = request->encoded_error;
+    connection->last_error_ns = loop_now_ns(request->api->loop);
+    if (api == &wire_produce) {
+        return;
+    }
+    connection->last_error_topic = UUID_ZERO;
+    if (error == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
+        const struct recent_client client = connection_client_of(request);
+        recent_note_failure(&request->api->connections.recent, &client,
+                            text_of("the listener does not offer the client's SASL mechanism"),
+                            true, connection->last_error_ns);
+    } else if (api != &wire_fetch && api != &wire_api_versions &&
+               login_is_done(&connection->login)) {
+        connection_note_refusal(request, &UUID_ZERO, error);
     }
 }
 
@@ -200,16 +339,20 @@ static void churn_count(struct connection_churn *churn, const struct api_connect
 
 /* ---- the registry -----------------------------------------------------------------------------*/
 
-void connections_init(struct connections *connections, struct loop *loop)
+void connections_init(struct connections *connections, struct loop *loop, uint64_t memory_bytes,
+                      uint64_t seed)
 {
     *connections = (struct connections){ .next_id = 1 };
     map_init(&connections->all);
     list_init(&connections->busy);
     traffic_start(&connections->churn.closes, loop_now_ns(loop));
+    recent_init(&connections->recent, budget_bytes(memory_bytes, BUDGET_RECENT_CLIENTS), seed,
+                loop_now_ns(loop));
 }
 
 void connections_release(struct connections *connections)
 {
+    recent_release(&connections->recent);
     map_release(&connections->all);
 }
 
@@ -232,6 +375,10 @@ void connections_remove(struct connections *connections, struct api_connection *
 {
     if (now_ns - connection->traffic.since_ns < TRAFFIC_WINDOW_NS) {
         churn_count(&connections->churn, connection, now_ns);
+    }
+    if (connection->last_api != NULL && login_is_done(&connection->login)) {
+        const struct recent_client client = connection_client(connection);
+        recent_add(&connections->recent, RECENT_CONTACTS, &client, &UUID_ZERO, now_ns)->count++;
     }
     share_sessions_close(&connection->share_sessions);
     rewinds_release(&connection->rewinds);

@@ -133,7 +133,7 @@ static void api_resume_produce(struct loop_task *task)
 }
 
 void api_init(struct api *api, struct loop *loop, struct diag *diag,
-              const struct image_configs *file)
+              const struct image_configs *file, uint64_t memory_bytes)
 {
     *api = (struct api){ .loop = loop, .diag = diag, .node_id = -1, .file = file };
     const struct config_layers own = { .file = file };
@@ -141,8 +141,8 @@ void api_init(struct api *api, struct loop *loop, struct diag *diag,
         ms_to_ns(config_number(&own, SETTING_CONNECTION_FAILED_AUTHENTICATION_DELAY_MS));
     tokens_init(&api->tokens, loop, file);
     authorizer_init(&api->authorizer, file);
-    connections_init(&api->connections, loop);
     telemetry_init(&api->telemetry, loop);
+    connections_init(&api->connections, loop, memory_bytes, api->telemetry.seed);
     turn_watch_init(&api->watch, loop, diag);
     loop_random(loop, api->logins.key, sizeof api->logins.key);
     list_init(&api->logins.waiting);

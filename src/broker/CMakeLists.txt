@@ -46,6 +46,7 @@ chronik_layer(broker
     admin/health_directories.c
     admin/health_disks.c
     admin/health_limits.c
+    admin/health_logins.c
     admin/health_mirrors.c
     admin/health_names.c
     admin/health_nodes.c

@@ -243,7 +243,7 @@ static void exchange_checked(struct auth_attempt *attempt, enum auth_result resu
     if (result == AUTH_ABANDONED || x->broker->registry.http == NULL) {
         exchange_end(x, NULL);
     } else if (result == AUTH_ACCEPTED) {
-        audit_note_login(attempt->api, &attempt->client, sasl_mechanism_name(attempt->mechanism));
+        auth_log_success(attempt);
         exchange_forward(x, attempt->client.user);
     } else if (result == AUTH_UNVERIFIED) {
         exchange_refuse(x, 503, 503,

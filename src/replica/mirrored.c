@@ -160,6 +160,7 @@ static int mirrored_write(struct partition *p, struct bytes batches, enum append
                                  .log_append_ms = -1 };
     int error = log_append(p->log, &append);
     if (error == 0) {
+        p->topic->traffic.written_ns = loop_now_ns(p->replicas->loop);
         partition_appended(p);
     }
     return error;

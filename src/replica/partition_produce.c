@@ -76,6 +76,7 @@ static int append_batch(struct partition *p, const struct batch *batch, bool urg
         .log_append_ms = p->topic->config.log_append_time ? loop_wall_ms(p->replicas->loop) : -1,
     };
     int result = log_append(p->log, ret);
+    p->topic->traffic.written_ns = loop_now_ns(p->replicas->loop);
     if (result == 0 &&
         !list_empty(&p->watches)) { /* without watches, nothing happens until it is durable */
         partition_appended(p);

@@ -77,6 +77,7 @@ static struct topic_replicas *topic_new(struct replicas *r, const struct image_t
 {
     struct topic_replicas *topic = mem_zalloc(sizeof *topic);
     topic->id = from->id;
+    topic->traffic.since_ns = loop_now_ns(r->loop);
     topic->has_inherited_objects = !uuid_is_zero(&from->remote_id);
     topic->name = mem_strdup(from->name);
     resolve_config(r, from, &topic->config);

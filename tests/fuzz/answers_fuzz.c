@@ -120,6 +120,10 @@ static const char *const COMMANDS[] = {
     "mirror recopy old orders --yes",
     "mirror promote old orders --yes",
     "mirror failover old --all --yes",
+    "client list --recent",
+    "topic unused --all",
+    "partition traffic",
+    "topic delete orders --plan",
 };
 
 static struct node *mirror;

@@ -80,7 +80,7 @@ static void open_server(void)
                                           .frame_ns = 600 * NS_PER_S };
     check(loop_new(LOOP_THREADS, &fuzz.loop) == 0);
     diag_init(&fuzz.diag, DIAG_DEBUG, be_silent);
-    api_init(&fuzz.api, fuzz.loop, &fuzz.diag, &NOTHING);
+    api_init(&fuzz.api, fuzz.loop, &fuzz.diag, &NOTHING, 0);
     response_memory_init(&fuzz.responses, fuzz.loop);
     fuzz.server = server_new(fuzz.loop, &fuzz.diag, &fuzz.api, &fuzz.responses, &limits);
     struct tls *tls = server_tls();

@@ -97,8 +97,9 @@ struct api {
     struct audit_writer audit;
 };
 
+/* `memory_bytes` is chronik.memory.bytes, for budget_bytes(). */
 void api_init(struct api *api, struct loop *loop, struct diag *diag,
-              const struct image_configs *file);
+              const struct image_configs *file, uint64_t memory_bytes);
 void api_release(struct api *api);
 
 /* Starts the waiting requests, once the broker is ready. `meta`, `store` and `replicas` must be

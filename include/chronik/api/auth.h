@@ -11,6 +11,7 @@
 #include <chronik/io/net.h>
 
 struct api;
+struct request;
 
 struct auth_client {
     struct text user; /* without "User:" */
@@ -33,6 +34,7 @@ enum auth_result {
 struct auth_attempt {
     struct api *api;
     struct arena *arena;
+    const struct request *request; /* NULL: the client speaks HTTP */
     const struct login_rules *rules;
     enum sasl_mechanism mechanism;
     bool (*is_connected)(const struct auth_attempt *attempt);
@@ -42,6 +44,7 @@ struct auth_attempt {
     enum login_source source;  /* out, if accepted */
     int64_t lifetime_ms;       /* out, if accepted: until the credentials expire; 0: never */
     struct text why;           /* out, if refused: for the log; null: derive it from the user */
+    bool is_unverified;        /* out: the node could not check the credentials */
 };
 
 /* Checks a password against the listener's settings if they list the user, and otherwise against
@@ -54,8 +57,11 @@ void auth_check_bearer(struct auth_attempt *attempt, struct text token);
 /* Returns false, and logs the attempt as unverified, if no token could be verified now. */
 bool auth_expect_bearer(struct auth_attempt *attempt);
 
-/* Logs a failed login with its reason, at most once a second. */
+/* Notes a failed login among the recent clients, and logs its reason at most once a second. */
 void auth_log_refusal(const struct auth_attempt *attempt);
+
+/* Notes a successful login for the audit trail and among the recent clients. */
+void auth_log_success(const struct auth_attempt *attempt);
 
 /* ---- authorization ----------------------------------------------------------------------------*/
 

@@ -2,20 +2,25 @@
  *
  * The server embeds a `struct api_connection` in each connection and counts its requests; Produce
  * and Fetch add the topics. Counting is a few additions. Rates come from two windows that move when
- * a connection is counted or read, so idle connections cost nothing and there is no timer. */
+ * a connection is counted or read, so idle connections cost nothing and there is no timer.
+ * What must outlive a connection also goes into the table of recent clients (recent.h). */
 #ifndef CHRONIK_API_CONNECTIONS_H
 #define CHRONIK_API_CONNECTIONS_H
 
 #include <chronik/api/login.h>
+#include <chronik/api/recent.h>
 #include <chronik/api/request.h>
 #include <chronik/api/reroute.h>
 #include <chronik/api/rewinds.h>
 #include <chronik/io/timer.h>
 #include <chronik/replica/response_memory.h>
 
+struct topic_replicas;
+
 enum {
     CONNECTION_TOPICS_MAX = 32,     /* of a connection: so many written, and so many read */
     CONNECTION_CLIENT_ID_MAX = 200, /* bytes that are kept */
+    CONNECTION_POLLED_MAX = 16,     /* partitions of a session, see connection_poll_cursor() */
     HAMMER_REQUESTS_PER_S = 200,    /* of one connection, most of them without data */
     HAMMER_CLOSES_PER_S = 100,      /* of short-lived connections, of the whole broker */
 };
@@ -64,6 +69,8 @@ struct api_connection {
     uint64_t throttled_ns;        /* total delay that quotas have imposed */
     struct traffic_window traffic;
     struct topic_set written, read;
+    uint64_t identity; /* of recent_identity(); 0: not computed since a name has changed */
+    uint64_t poll_ns, poll_place; /* see connection_poll_cursor() */
     struct rewinds rewinds;
     struct reroute_mark reroute;
     uint64_t fetched_ns;         /* the end of its last fetch, or 0 if that had no records */
@@ -88,9 +95,12 @@ struct connections {
     uint64_t next_id;
     size_t n_rewinds; /* see struct rewinds */
     struct connection_churn churn;
+    struct recent recent;
 };
 
-void connections_init(struct connections *connections, struct loop *loop);
+/* `memory_bytes` is chronik.memory.bytes, and `seed` is random. */
+void connections_init(struct connections *connections, struct loop *loop, uint64_t memory_bytes,
+                      uint64_t seed);
 void connections_release(struct connections *connections);
 
 /* Registers a zeroed connection. `listener` is kept by reference. */
@@ -139,14 +149,27 @@ static inline struct api_connection *request_connection(const struct request *re
                                   : NULL;
 }
 
-/* The request has appended a batch to the topic; has read the topic, with or without records. */
-void connection_note_write(const struct request *request, const struct uuid *topic_id,
+/* The request has appended a batch of `len` bytes to the topic; has read `len` bytes, or none. */
+void connection_note_write(const struct request *request, const struct uuid *topic_id, size_t len,
                            enum reroute_producer producer);
-void connection_note_read(const struct request *request, const struct uuid *topic_id,
-                          bool has_records);
+void connection_note_read(const struct request *request, struct topic_replicas *topic, size_t len);
 
-/* The response to a Produce request will have an error for the topic, whose id may be zero. */
-void connection_note_refusal(const struct request *request, const struct uuid *topic_id);
+/* A response omits the quiet partitions of a session, although their consumer is reading them. Once
+ * in a traffic window, this function therefore returns a cursor for map_scan(), and otherwise NULL.
+ * The caller passes the session's next CONNECTION_POLLED_MAX partitions to connection_note_poll(),
+ * and resets the cursor at the end. */
+uint64_t *connection_poll_cursor(const struct request *request);
+void connection_note_poll(struct request *request, const struct uuid *topic_id);
+
+/* A Produce or Fetch request is refused for a topic, whose id is zero if it does not exist. */
+void connection_note_refusal(const struct request *request, const struct uuid *topic_id,
+                             enum kafka_error error);
+
+/* The request's response, which the server has encoded, carries `encoded_error`. */
+void connection_note_error(struct api_connection *connection, const struct request *request);
+
+/* Returns the client of a request, as far as it is known once the connection has closed. */
+struct recent_client connection_client_of(const struct request *request);
 
 /* Returns the rates per second over the current and the previous window. */
 struct traffic_rates traffic_rates(struct traffic_window *window, uint64_t now_ns);

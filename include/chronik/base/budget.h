@@ -27,6 +27,7 @@ enum { BUDGET_FACTOR = 4 };
     X(TRANSFERS, 4, MIB(256))                                                                      \
     X(MANIFESTS, 16, MIB(32))                                                                      \
     X(READ_AHEAD, 16, MIB(16))                                                                     \
+    X(RECENT_CLIENTS, 512, UINT64_MAX)                                                             \
     X(REGISTRY_HTTP, 8, MIB(64))                                                                   \
     X(REGISTRY_QUEUES, 16, MIB(256))
 

@@ -125,6 +125,11 @@ void share_request_acknowledge(struct share_result *result, const struct share_a
 void share_request_forget(struct share_request *request, const struct uuid *topic_id,
                           int32_t partition);
 
+/* Calls `visit` with the topics of about `n` partitions that the session reads. `*place` is a
+ * cursor as in map_scan(), which returns to 0 after the last partition. */
+void share_request_scan(const struct share_request *request, uint64_t *place, unsigned n,
+                        void (*visit)(void *arg, const struct uuid *topic_id), void *arg);
+
 /* `done` follows, also after an error. */
 void share_request_run(struct share_request *request);
 

@@ -17,6 +17,9 @@ struct topic_sums;
 struct topic_traffic {
     uint64_t records_in, bytes_in, bytes_out, bytes_rejected;
     uint64_t produce_requests, fetch_requests, failed_produce, failed_fetch;
+    /* Loop times: since when the node knows the topic, its last append as a leader, and the last
+     * fetch of a consumer; 0: none. */
+    uint64_t since_ns, written_ns, read_ns;
 };
 
 struct topic_metrics {

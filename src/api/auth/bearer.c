@@ -45,6 +45,7 @@ static void bearer_log_unverified(struct auth_attempt *attempt)
                                 "sasl.oauthbearer.jwks.endpoint.url: %s",
                                 problem != NULL ? problem : "there is no response yet");
     attempt->api->logins.unverified_total++;
+    attempt->is_unverified = true;
     auth_log_refusal(attempt);
 }
 

@@ -227,6 +227,15 @@ static enum kafka_error fetch_request_admits_still(const struct request *request
                : KAFKA_NONE;
 }
 
+static void fetch_request_note_refusal(const struct request *request,
+                                       const struct fetch_entry *entry, enum kafka_error error)
+{
+    enum kafka_error unknown;
+    const struct image_topic *topic =
+        api_topic(request->api, &entry->topic_id, text_of(entry->topic), &unknown);
+    connection_note_refusal(request, topic != NULL ? &topic->id : &UUID_ZERO, error);
+}
+
 static void fetch_request_fill_partition(struct request *request, struct fetch_entry *entry,
                                          struct fetch_response_partition *out)
 {
@@ -245,9 +254,11 @@ static void fetch_request_fill_partition(struct request *request, struct fetch_e
     enum kafka_error refused = fetch_request_admits_still(request, entry);
     if (refused != KAFKA_NONE) {
         out->error = (int16_t)refused;
+        fetch_request_note_refusal(request, entry, refused);
         return;
     }
     if (entry->error != KAFKA_NONE) {
+        fetch_request_note_refusal(request, entry, entry->error);
         /* A client that is told the leader of this partition asks for no other leader. */
         if ((entry->error == KAFKA_NOT_LEADER_OR_FOLLOWER && !state->reroutes) ||
             entry->error == KAFKA_FENCED_LEADER_EPOCH) {
@@ -271,7 +282,7 @@ static void fetch_request_fill_partition(struct request *request, struct fetch_e
         out->diverging_epoch.end_offset = entry->diverging_end;
         return;
     }
-    connection_note_read(request, &p->topic->id, entry->batches.len > 0);
+    connection_note_read(request, p->topic, entry->batches.len);
     if (entry->batches.len == 0) {
         return;
     }
@@ -337,6 +348,25 @@ static void fetch_request_end(struct request *request)
     request_reply(request);
 }
 
+static void fetch_request_note_polls(struct request *request, const struct fetch_session *session,
+                                     uint64_t *place)
+{
+    for (unsigned n = 0; n < CONNECTION_POLLED_MAX;) {
+        struct map_node *node = map_scan(&session->entries, place);
+        if (node == NULL) {
+            *place = 0;
+            return;
+        }
+        for (; node != NULL; node = node->chain, n++) {
+            const struct partition *p =
+                container_of(node, struct fetch_entry, node)->watch.partition;
+            if (p != NULL) {
+                connection_note_poll(request, &p->topic->id);
+            }
+        }
+    }
+}
+
 static void fetch_done(struct fetch *fetch)
 {
     struct fetch_state *state = container_of(fetch, struct fetch_state, fetch);
@@ -347,6 +377,10 @@ static void fetch_done(struct fetch *fetch)
     if (request->conn == NULL) {
         fetch_request_end(request);
         return;
+    }
+    uint64_t *place = connection_poll_cursor(request);
+    if (place != NULL) {
+        fetch_request_note_polls(request, fetch->session, place);
     }
     reply->topics = arena_alloc_array(&request->arena, n, sizeof *reply->topics);
     state->partitions = arena_alloc_array(&request->arena, n, sizeof *state->partitions);

@@ -22,8 +22,8 @@ static void share_fetch_fill_records(struct request *request, struct share_resul
     if (topic != NULL) {
         topic->traffic.bytes_out += result->batches.len;
         topic->traffic.fetch_requests++;
+        connection_note_read(request, topic, result->batches.len);
     }
-    connection_note_read(request, &result->topic_id, true);
     out->acquired_records =
         request_items(request, result->n_acquired, share_fetch_response_acquired_record);
     out->n_acquired_records = (int32_t)result->n_acquired;
@@ -115,6 +115,22 @@ static const char *share_fetch_fault(const struct share_fetch_request *in)
     return NULL;
 }
 
+static void share_fetch_note_poll(void *arg, const struct uuid *topic_id)
+{
+    connection_note_poll(arg, topic_id);
+}
+
+static void share_fetch_run(struct request *request)
+{
+    struct share_call *call = request->state;
+    uint64_t *place = connection_poll_cursor(request);
+    if (place != NULL) {
+        share_request_scan(&call->share, place, CONNECTION_POLLED_MAX, share_fetch_note_poll,
+                           request);
+    }
+    share_call_run(request);
+}
+
 void handle_share_fetch(struct request *request)
 {
     const struct share_fetch_request *in = request->body;
@@ -151,5 +167,5 @@ void handle_share_fetch(struct request *request)
             min_u64(share->wait_ns, ends_ns - min_u64(loop_now_ns(api->loop), ends_ns));
     }
     share_request_begin(api->coord, share);
-    api_while(request, share_fetch_read, share_call_run);
+    api_while(request, share_fetch_read, share_fetch_run);
 }

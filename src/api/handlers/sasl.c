@@ -23,6 +23,7 @@ static struct auth_attempt sasl_auth_of(struct request *request)
     return (struct auth_attempt){
         .api = request->api,
         .arena = &request->arena,
+        .request = request,
         .rules = request->login->rules,
         .mechanism = request->login->mechanism,
         .is_connected = sasl_is_connected,
@@ -145,7 +146,7 @@ void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left
     }
     login->state = LOGIN_DONE;
     login->ends_ns = session_ms > 0 ? loop_now_ns(request->api->loop) + ms_to_ns(session_ms) : 0;
-    audit_note_login(request->api, &attempt->auth.client, sasl_mechanism_name(login->mechanism));
+    auth_log_success(&attempt->auth);
     sasl_wipe_message(request);
     request->api->logins.accepted_total++;
     out->session_lifetime_ms = session_ms;

@@ -36,6 +36,7 @@ static void gssapi_respond(void *arg, const struct kerberos_result *result)
     attempt->auth.why = result->why;
     if (result->is_transient) {
         /* Clients give up after an authentication error, but retry after a disconnection. */
+        attempt->auth.is_unverified = true;
         auth_log_refusal(&attempt->auth);
         request->api->logins.refused_total++;
         request_finish(request, REQUEST_CLOSE);

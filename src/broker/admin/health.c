@@ -468,6 +468,7 @@ static const struct {
     { "tokens", health_check_tokens, true },
     { "dead-letters", queues_check_health, true },
     { "clients", health_check_clients, false },
+    { "logins", health_check_logins, false },
     { "memory", health_check_memory, false },
     { "limits", health_check_limits, false },
     { "throttles", health_check_throttles, true },

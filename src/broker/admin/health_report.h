@@ -101,6 +101,9 @@ void health_check_commits(struct health_report *report);
 /* health_limits.c */
 void health_check_limits(struct health_report *report);
 
+/* health_logins.c */
+void health_check_logins(struct health_report *report);
+
 /* health_mirrors.c */
 void mirrors_check_health(struct health_report *report);
 

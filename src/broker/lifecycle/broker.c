@@ -260,7 +260,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     metrics_init(&broker->cluster_metrics);
     replicas_init(&broker->replicas, loop, broker->diag, -1, &options->settings);
     broker->replicas.memory_bytes = broker_memory_bytes(broker);
-    api_init(&broker->api, loop, broker->diag, &options->settings);
+    api_init(&broker->api, loop, broker->diag, &options->settings, broker->replicas.memory_bytes);
     broker->api.authorizer.default_super_user = options->default_super_user;
     coord_init(&broker->coord, loop, broker->diag, &broker->replicas, &options->settings,
                broker_memory_bytes(broker));

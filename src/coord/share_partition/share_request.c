@@ -490,6 +490,24 @@ void share_request_forget(struct share_request *request, const struct uuid *topi
     }
 }
 
+void share_request_scan(const struct share_request *request, uint64_t *place, unsigned n,
+                        void (*visit)(void *arg, const struct uuid *topic_id), void *arg)
+{
+    for (unsigned i = 0; request->session != NULL && i < n;) {
+        struct map_node *node = map_scan(&request->session->entries, place);
+        if (node == NULL) {
+            *place = 0;
+            return;
+        }
+        for (; node != NULL; node = node->chain, i++) {
+            const struct share_entry *entry = container_of(node, struct share_entry, node);
+            if (entry->fetches) {
+                visit(arg, &entry->partition->key.topic_id);
+            }
+        }
+    }
+}
+
 void share_request_run(struct share_request *request)
 {
     struct share_session *session = request->session;

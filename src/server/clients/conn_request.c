@@ -376,12 +376,7 @@ static enum request_outcome conn_take_replies(struct conn *conn, struct chain *o
         if (request->encoded_error != 0) {
             api_count_error(request->api, request->header.api_key,
                             (enum kafka_error)request->encoded_error);
-            conn->client.errors++;
-            conn->client.last_error = request->encoded_error;
-            conn->client.last_error_ns = loop_now_ns(conn->server->loop);
-            if (request->header.api_key != wire_produce.key) {
-                conn->client.last_error_topic = UUID_ZERO;
-            }
+            connection_note_error(&conn->client, request);
         }
         outcome = request->outcome;
         conn->has_replied |= replies && request->header.api_key != API_VERSIONS;

@@ -39,6 +39,8 @@ chronik_layer(ctl
     commands/cluster/balance.c
     commands/cluster/bundle.c
     commands/cluster/clients.c
+    commands/cluster/clients_recent.c
+    commands/cluster/clients_survey.c
     commands/cluster/cluster.c
     commands/cluster/duty.c
     commands/cluster/event_archive.c
@@ -152,6 +154,7 @@ chronik_layer(ctl
     commands/topics/topic_show.c
     commands/topics/topic_traffic.c
     commands/topics/topic_trim.c
+    commands/topics/topic_unused.c
     output/output.c
     output/output_query.c
     output/output_table.c

@@ -93,8 +93,8 @@ static bool ctl_begin_output(struct ctl *ctl)
 {
     const struct command *command = ctl->args.command;
     struct buf why = { 0 };
-    output_init(&ctl->output, command->columns, args_has(&ctl->args, FLAG_JSON), &ctl->admin.arena,
-                &ctl->shell.out);
+    output_init(&ctl->output, args_columns(&ctl->args), args_has(&ctl->args, FLAG_JSON),
+                &ctl->admin.arena, &ctl->shell.out);
     ctl->output.yaml = args_has(&ctl->args, FLAG_YAML);
     ctl->output.json = ctl->output.json || ctl->output.yaml;
     ctl->output.width = ctl->shell.platform->is_screen ? ctl->shell.platform->width : 0;

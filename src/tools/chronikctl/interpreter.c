@@ -193,7 +193,7 @@ static void interpreter_run_command(struct ctl *ctl, size_t n_words, char *const
     struct buf why = { 0 };
     if (args_parse(&ctl->args, ctl->front_ends->scripts, n_words, words, &ctl->admin.arena, &why) &&
         interpreter_may(&ctl->args, loop_wall_ms(ctl->admin.loop), &why)) {
-        output_init(&ctl->output, ctl->args.command->columns, true, &ctl->admin.arena,
+        output_init(&ctl->output, args_columns(&ctl->args), true, &ctl->admin.arena,
                     &ctl->shell.out);
         ctl->admin.is_dry_run = args_has(&ctl->args, FLAG_PLAN);
         ctl->args.command->run(ctl);

@@ -62,8 +62,9 @@ def previews_show_consequences(operator: Operator, cluster: Cluster) -> None:
         expect_in("loses the committed offsets of all groups",
                   operator.fail("topic", *change, "__consumer_offsets", "--plan", code=DONE))
         said = operator.fail("topic", *change, "orders", "--plan", code=DONE)
-        expect("another topic", ["can be restored" in line for line in said.splitlines()],
-               [True] if change == ("delete",) else [])
+        expect("another topic", [" ".join(line.split()[:3]) for line in said.splitlines()],
+               ["The records are", "No use of", "Clients are known"]
+               if change == ("delete",) else [])
     for name in ("min.insync.replicas", "retention.ms"):
         preview, = operator.read("topic", "alter", "orders", "--unset", name, "--yes")
         result, = operator.read("config", "list", name, "--topic", "orders")
@@ -164,7 +165,9 @@ def users_and_denials_are_explained(operator: Operator, cluster: Cluster) -> Non
     warnings = operator.fail(*admin, "user", "delete", "admin", "--plan", code=DONE)
     expect_in("you are logged in as admin", warnings)
     expect_in("no super user is left", warnings)
-    expect("another user", operator.fail(*admin, "user", "delete", "app", "--plan", code=DONE), "")
+    warnings = operator.fail(*admin, "user", "delete", "app", "--plan", code=DONE)
+    expect("another user", [line for line in warnings.splitlines() if "warning" in line],
+           ["warning: the password of app has been used, by these clients:"])
 
 
 def top_counts_all_partitions_but_not_itself(operator: Operator, cluster: Cluster) -> None:

@@ -18,7 +18,7 @@ static int set_up(void **state)
     struct fixture *f = *state = mem_zalloc(sizeof *f);
     assert_int_equal(loop_new(LOOP_THREADS, &f->loop), 0);
     f->now_ns = loop_now_ns(f->loop);
-    connections_init(&f->api.connections, f->loop);
+    connections_init(&f->api.connections, f->loop, 0, 0);
     connections_add(&f->api.connections, &f->connection, &(struct net_address){ .port = 1 },
                     "PLAINTEXT", f->now_ns);
     return 0;

@@ -12,6 +12,14 @@ const char *args_value(const struct args *args, enum flag_key key)
     return value;
 }
 
+const struct column *args_columns(const struct args *args)
+{
+    const struct command *command = args->command;
+    return command->other_columns != NULL && args_has(args, command->other_flag)
+               ? command->other_columns
+               : command->columns;
+}
+
 bool args_has(const struct args *args, enum flag_key key)
 {
     return args_value(args, key) != NULL;

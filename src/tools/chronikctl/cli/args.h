@@ -38,6 +38,9 @@ bool args_has(const struct args *args, enum flag_key key);
 /* The value of a NUMBER flag, or `without`. */
 int32_t args_number(const struct args *args, enum flag_key key, int32_t without);
 
+/* The columns of the command's table, given the flags. */
+const struct column *args_columns(const struct args *args);
+
 /* Appends the line in chronikctl's own words, quoted for a shell. */
 void args_put_line(const struct args *args, struct buf *out);
 

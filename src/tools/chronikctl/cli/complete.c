@@ -250,8 +250,7 @@ static void complete_value(struct completion *c, const struct args *args)
     } else if (key == FLAG_PROFILE) {
         complete_profiles(c);
     } else if (args->pending->is_for_lists && key != FLAG_LIMIT && args->command != NULL) {
-        for (const struct column *at = args->command->columns; at != NULL && at->name != NULL;
-             at++) {
+        for (const struct column *at = args_columns(args); at != NULL && at->name != NULL; at++) {
             complete_offer(c, at->name, at->text);
         }
     }

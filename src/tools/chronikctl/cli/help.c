@@ -60,6 +60,19 @@ static void help_put_shared_flags(const struct help *help, bool for_lists)
     }
 }
 
+static void help_put_columns(const struct help *help, const struct column *columns)
+{
+    struct buf *out = help->out;
+    for (const struct column *c = columns; c != NULL && c->name != NULL; c++) {
+        char *text = mem_sprintf("%s%s", c->text, c->is_extra ? " (not in the table)" : "");
+        size_t line_at = out->len;
+        buf_printf(out, "  ");
+        column_put_json_name(c, out);
+        help_put_text(help, line_at, HELP_COLUMN_INDENT, text);
+        free(text);
+    }
+}
+
 static void help_put_command(const struct help *help, const struct command *command)
 {
     struct buf *out = help->out;
@@ -82,13 +95,10 @@ static void help_put_command(const struct help *help, const struct command *comm
         help_put_flag(help, &flags[*flag]);
     }
     buf_printf(out, "%s", command->columns != NULL ? "\nColumns, as named in JSON:\n" : "");
-    for (const struct column *c = command->columns; c != NULL && c->name != NULL; c++) {
-        char *text = mem_sprintf("%s%s", c->text, c->is_extra ? " (not in the table)" : "");
-        size_t line_at = out->len;
-        buf_printf(out, "  ");
-        column_put_json_name(c, out);
-        help_put_text(help, line_at, HELP_COLUMN_INDENT, text);
-        free(text);
+    help_put_columns(help, command->columns);
+    if (command->other_columns != NULL) {
+        buf_printf(out, "\nColumns with --%s:\n", flags[command->other_flag].name);
+        help_put_columns(help, command->other_columns);
     }
     if ((command->traits & COMMAND_LISTS) != 0) {
         help_put_shared_flags(help, true);

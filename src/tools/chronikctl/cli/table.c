@@ -158,7 +158,7 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
 #define EXAMPLES(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
 const struct command commands[] = {
-#define COMMAND(...) { __VA_ARGS__ },
+#define COMMAND(...) { .run = __VA_ARGS__ },
 #include "commands.def"
 };
 const size_t n_commands = countof(commands);

@@ -104,6 +104,8 @@ struct command {
     const struct column *columns; /* NULL: the output is not a table */
     const char *brief, *more;     /* one sentence; details, or "" */
     const char *const *examples;  /* up to NULL */
+    uint8_t other_flag; /* enum flag_key: it selects `other_columns`, unless those are NULL */
+    const struct column *other_columns;
 };
 
 struct exit_code {

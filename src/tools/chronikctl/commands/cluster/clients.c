@@ -2,20 +2,22 @@
  * one client are then added up over all brokers. */
 #include "clients.h"
 
+#include "clients_survey.h"
 #include "tools/admin/nodes.h"
 #include "tools/admin/topics.h"
 #include "tools/shell/units.h"
-
-#include <errno.h>
 
 /* ---- reading ----------------------------------------------------------------------------------*/
 
 static int clients_compare_identity(const struct connection_view *a,
                                     const struct connection_view *b)
 {
-    int order = text_compare(a->connection->client_id, b->connection->client_id);
-    order = order != 0 ? order : text_compare(a->connection->user, b->connection->user);
-    return order != 0 ? order : text_compare(a->connection->host, b->connection->host);
+    const struct describe_connections_response_connection *x = a->connection, *y = b->connection;
+    int order = text_compare(x->client_id, y->client_id);
+    order = order != 0 ? order : text_compare(x->user, y->user);
+    order = order != 0 ? order : text_compare(x->host, y->host);
+    order = order != 0 ? order : text_compare(x->software_name, y->software_name);
+    return order != 0 ? order : text_compare(x->software_version, y->software_version);
 }
 
 static int clients_compare(const void *a, const void *b)
@@ -26,52 +28,21 @@ static int clients_compare(const void *a, const void *b)
     return order != 0 ? order : first->connection->port - second->connection->port;
 }
 
-/* Appends the page to `views`; returns the next cursor, or 0. */
-static int64_t clients_read_page(struct ctl *ctl, const struct client_call *call,
-                                 struct clients *clients, struct buf *views)
-{
-    if (call->error == -EPROTONOSUPPORT) {
-        clients->unsupported = call->node;
-        return 0;
-    }
-    const struct describe_connections_response *page = admin_response(&ctl->admin, call);
-    if (page != NULL && page->error != KAFKA_NONE) {
-        ctl_refused(ctl, "node", arena_printf(&ctl->admin.arena, "node %d", call->node),
-                    page->error, TEXT_NULL);
-        return 0;
-    }
-    for (int32_t i = 0; page != NULL && i < page->n_connections; i++) {
-        const struct connection_view view = { &page->connections[i], call->node };
-        buf_put(views, &view, sizeof view);
-    }
-    return page != NULL ? page->next_cursor : 0;
-}
-
 void clients_read(struct ctl *ctl, const struct metadata_response *metadata,
                   struct clients *ret_clients)
 {
-    struct describe_connections_request request = { .is_confined = admin_is_confined(
-                                                        &ctl->admin, ACL_DESCRIBE) };
-    struct client_call **calls =
-        arena_zalloc_array(&ctl->admin.arena, (size_t)metadata->n_brokers, sizeof *calls);
+    struct survey survey = survey_begin(ctl, metadata, false);
     struct buf views = { 0 };
-    *ret_clients = (struct clients){ .unsupported = -1 };
-    for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        calls[i] = admin_begin(&ctl->admin, &wire_describe_connections, 0,
-                               metadata->brokers[i].node_id, &request);
-    }
-    for (bool has_more = true; has_more;) {
-        admin_wait(&ctl->admin);
-        has_more = false;
-        for (int32_t i = 0; i < metadata->n_brokers; i++) {
-            request.cursor =
-                calls[i] != NULL ? clients_read_page(ctl, calls[i], ret_clients, &views) : 0;
-            calls[i] = request.cursor != 0 ? admin_begin(&ctl->admin, &wire_describe_connections, 0,
-                                                         calls[i]->node, &request)
-                                           : NULL;
-            has_more = has_more || calls[i] != NULL;
+    size_t n_pages;
+    const struct survey_page *pages = survey_read(&survey, LISTING_CONNECTIONS, &n_pages);
+    for (size_t i = 0; i < n_pages; i++) {
+        for (int32_t k = 0; k < pages[i].response->n_connections; k++) {
+            const struct connection_view view = { &pages[i].response->connections[k],
+                                                  pages[i].node };
+            buf_put(&views, &view, sizeof view);
         }
     }
+    *ret_clients = (struct clients){ .unsupported = survey.unsupported };
     ret_clients->n = views.len / sizeof *ret_clients->items;
     if (views.len > 0) {
         ret_clients->items = arena_dup(&ctl->admin.arena, views.data, views.len);
@@ -174,10 +145,6 @@ void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,
         sum.requests_per_s += c->requests_per_s;
         sum.age_ms = max_i64(sum.age_ms, c->age_ms);
         sum.idle_ms = min_i64(sum.idle_ms, c->idle_ms);
-        if (sum.software_name.len == 0) {
-            sum.software_name = c->software_name;
-            sum.software_version = c->software_version;
-        }
         if (views[i].node != nodes[n_nodes - 1]) {
             nodes[n_nodes++] = views[i].node;
         }
@@ -223,6 +190,10 @@ static bool clients_use_topic(const struct ctl *ctl, const struct connection_vie
 
 void run_client_list(struct ctl *ctl)
 {
+    if (args_has(&ctl->args, FLAG_RECENT)) {
+        clients_list_recent(ctl);
+        return;
+    }
     const struct metadata_response *metadata = nodes_read_running(&ctl->admin);
     struct clients clients;
     if (metadata == NULL) {

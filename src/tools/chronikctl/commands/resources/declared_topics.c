@@ -4,6 +4,7 @@
 #include "declared_policies.h"
 #include "tools/admin/mirrors.h"
 #include "tools/admin/requests.h"
+#include "tools/chronikctl/commands/cluster/clients.h"
 #include "tools/chronikctl/commands/retention_plan.h"
 
 #include <chronik/meta/config.h>
@@ -663,9 +664,13 @@ static void declared_topics_plan(struct section *s)
     if (s->prunes && s->found.n > s->wanted.n - missing.n) {
         declared_topics_plan_deletions(s);
     }
+    struct text *deleted = ctl_items(s->ctl, s->found.n, text);
+    size_t n_deleted = 0;
     for (size_t i = 0; i < s->found.n; i++) {
-        if (section_deletes(s, s->found.items[i])) {
-            resource_list_add(&losing, s->found.items[i]);
+        struct resource *r = s->found.items[i];
+        if (section_deletes(s, r)) {
+            resource_list_add(&losing, r);
+            deleted[n_deleted++] = r->name;
         }
     }
     if (!section_only_compares(s) && section_ok(s)) {
@@ -677,6 +682,7 @@ static void declared_topics_plan(struct section *s)
         }
         declared_topics_write(s, s->wanted.items, s->wanted.n);
         section_in_batches(s, &losing, declared_topics_plan_losses);
+        clients_note_topics(s->ctl, deleted, n_deleted);
     }
     free(missing.items);
     free(losing.items);

@@ -3,6 +3,7 @@
 #include "resource.h"
 #include "tools/admin/requests.h"
 #include "tools/shell/profile.h"
+#include "tools/chronikctl/commands/cluster/clients.h"
 #include "tools/chronikctl/commands/warnings.h"
 
 #include <chronik/base/encoding.h>
@@ -226,6 +227,21 @@ static void declared_users_keep_super_users(struct section *s)
     }
 }
 
+/* Names the clients of the users that lose a credential. */
+static void declared_users_note_clients(struct section *s)
+{
+    struct text *names = ctl_items(s->ctl, s->found.n, text);
+    size_t n = 0;
+    for (size_t i = 0; i < s->found.n; i++) {
+        const struct declared_user *found = s->found.items[i], *wanted = found->base.peer;
+        if (section_deletes(s, &found->base) ||
+            (wanted != NULL && ((wanted->to_set | wanted->to_delete) & found->mechanisms) != 0)) {
+            names[n++] = found->base.name;
+        }
+    }
+    clients_note_users(s->ctl, names, n);
+}
+
 static void declared_users_plan(struct section *s)
 {
     if (section_is_confined(s) || (s->prunes && s->found.n > 0)) {
@@ -246,6 +262,9 @@ static void declared_users_plan(struct section *s)
                               ? user->problem
                               : text_of("a new credential needs password-file or password-env"));
         }
+    }
+    if (!section_only_compares(s) && section_ok(s)) {
+        declared_users_note_clients(s);
     }
 }
 

@@ -3,6 +3,7 @@
  * A user gets the same password for both SCRAM mechanisms, so that every client can log in. It is
  * salted here, and never typed on the command line, where others could see it. */
 #include "password.h"
+#include "tools/chronikctl/commands/cluster/clients.h"
 #include "tools/chronikctl/commands/warnings.h"
 #include "tools/admin/requests.h"
 
@@ -106,6 +107,8 @@ void run_user_create(struct ctl *ctl)
     bool plan = args_has(args, FLAG_PLAN), only_missing = args_has(args, FLAG_IF_MISSING);
     struct text given = path != NULL ? password_read(ctl, "password", path) : TEXT_NULL;
     struct buf existing = { 0 };
+    struct text *replaced = ctl_items(ctl, args->n_names, text);
+    size_t n_replaced = 0;
     const struct describe_user_scram_credentials_response *response =
         path != NULL && given.data == NULL ? NULL : user_describe(ctl);
     for (size_t i = 0; response != NULL && i < args->n_names; i++) {
@@ -113,6 +116,8 @@ void run_user_create(struct ctl *ctl)
         bool exists = user_exists(response, name);
         if (!exists) {
             warn_of_pattern(ctl, "", "user", name);
+        } else if (!only_missing) {
+            replaced[n_replaced++] = name;
         }
         if (!exists && ctl->args.command->run == run_user_alter) {
             ctl_refused(ctl, "user", name, KAFKA_RESOURCE_NOT_FOUND,
@@ -123,6 +128,7 @@ void run_user_create(struct ctl *ctl)
             buf_printf(&existing, "%s%.*s", existing.len > 0 ? ", " : "", TEXT_ARG(name));
         }
     }
+    clients_note_users(ctl, replaced, n_replaced);
     bool may = response != NULL && !plan && ctl->shell.code == CTL_OK &&
                user_may_replace(ctl, text_part((char *)existing.data, existing.len));
     buf_release(&existing);
@@ -208,7 +214,12 @@ void run_user_delete(struct ctl *ctl)
     if (response == NULL || ctl->shell.code != CTL_OK) {
         return;
     }
+    struct text *names = ctl_items(ctl, response->n_results, text);
+    for (int32_t i = 0; i < response->n_results; i++) {
+        names[i] = response->results[i].user;
+    }
     warn_of_deleted_users(ctl);
+    clients_note_users(ctl, names, (size_t)response->n_results);
     if (ctl_confirm(ctl, "delete these users")) {
         user_delete_credentials(ctl, SASL_SCRAM_256, response);
         user_delete_credentials(ctl, SASL_SCRAM_512, response);

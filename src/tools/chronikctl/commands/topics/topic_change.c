@@ -4,6 +4,7 @@
 #include "tools/admin/topics.h"
 #include "tools/shell/units.h"
 #include "tools/chronikctl/commands/storage/kept.h"
+#include "tools/chronikctl/commands/cluster/clients.h"
 #include "tools/chronikctl/commands/warnings.h"
 #include "tools/admin/requests.h"
 
@@ -186,7 +187,9 @@ void run_topic_delete(struct ctl *ctl)
     }
     topics_measure(&ctl->admin, &topics);
     int64_t *sizes = arena_alloc_array(&ctl->admin.arena, topics.n, sizeof *sizes);
+    struct text *names = ctl_items(ctl, topics.n, text);
     for (size_t i = 0; i < topics.n; i++) {
+        names[i] = topics.items[i].metadata->name;
         sizes[i] = max_i64(topic_size(&topics.items[i]), 0);
         if (!ctl_is_confirmed(ctl)) {
             topic_put_deleted(ctl, &topics.items[i]);
@@ -194,6 +197,7 @@ void run_topic_delete(struct ctl *ctl)
     }
     kept_space_note_removal(ctl, &topics, sizes, true);
     warn_of_internal_topics(ctl, &topics, "deleting it");
+    clients_note_topics(ctl, names, topics.n);
     if (ctl_confirm(ctl, "delete these topics with all their records")) {
         topic_delete(ctl, &topics);
     }
