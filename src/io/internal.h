@@ -67,8 +67,7 @@ struct lane_share {
 
 struct pool_disk {
     char *dir;
-    struct lane_share lanes[LANES]; /* in the pool; only the lanes that the disks share are used */
-    struct lane_share ring;         /* of LANE_DISK in the ring */
+    struct lane_share lanes[LANES]; /* only the lanes that the disks share are used */
 };
 
 struct work {
@@ -107,12 +106,6 @@ void pool_release(struct pool *pool);
 
 /* Returns the disk that has this path, or NULL. */
 struct pool_disk *pool_disk_of(const struct pool *pool, const char *path);
-
-/* Returns true if the work fits into the share of `cap`; else queues it. */
-bool lane_share_admit(struct lane_share *share, unsigned cap, struct work *work);
-
-/* Call when admitted work has ended. Returns the work that is admitted in its place, or NULL. */
-struct work *lane_share_next(struct lane_share *share);
 
 void pool_start(struct loop *loop, struct work *work, enum lane lane,
                 void (*run)(struct work *work), void (*done)(struct work *work));
@@ -252,9 +245,11 @@ void transfer_advance(struct transfer *t, size_t len);
  * best effort. */
 void file_preallocate(struct file *file, uint64_t at, uint64_t len);
 
-/* Makes whole blocks bypass the page cache from now on, if the file system allows it; partial
- * blocks at either end do not. transfer_fd() returns the descriptor for the piece just offered. */
-void transfer_past_cache(struct transfer *t, const struct file *file);
+/* Opens the file again with O_DIRECT, which is per descriptor. Returns -1 if that fails. */
+int file_reopen_direct(const struct file *file, int access);
+
+/* While a write has a `direct_fd`, its whole blocks bypass the page cache; partial blocks at either
+ * end do not. transfer_fd() returns the descriptor for the piece just offered. */
 void transfer_through_cache(struct transfer *t);
 int transfer_fd(const struct transfer *t, const struct file *file);
 

@@ -14,6 +14,7 @@ chronik_layer(storage
     producers.c
     producers_files.c
     read.c
+    read_pieces.c
     read_tail.c
     scrub.c
     space.c
@@ -110,3 +111,10 @@ chronik_layer(storage
     truncate/log_ops.c
     truncate/log_op_job.c
   USES chronik_wire chronik_io chronik_base)
+
+# Only these files may use wide vectors: hash_wide() calls them if the processor has such vectors.
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  target_sources(chronik_storage PRIVATE journal/hash_avx2.c journal/hash_avx512.c)
+  set_source_files_properties(journal/hash_avx2.c PROPERTIES COMPILE_OPTIONS "-mavx2;-fno-lto")
+  set_source_files_properties(journal/hash_avx512.c PROPERTIES COMPILE_OPTIONS "-mavx512f;-fno-lto")
+endif()

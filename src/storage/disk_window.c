@@ -107,7 +107,8 @@ void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns)
     }
 }
 
-void disk_window_end(struct disk_window *window, const struct disk_step *step, uint64_t now_ns)
+void disk_window_end(struct disk_window *window, const struct disk_step *step, uint64_t took_ns,
+                     uint64_t now_ns)
 {
     check(window->in_flight[step->io] >= step->len);
     window->in_flight[step->io] -= step->len;
@@ -117,7 +118,7 @@ void disk_window_end(struct disk_window *window, const struct disk_step *step, u
     if (step != window->trial.step) {
         return;
     }
-    uint64_t took_ns = max_u64(now_ns - window->trial.began_ns, 1);
+    took_ns = took_ns > 0 ? took_ns : max_u64(now_ns - window->trial.began_ns, 1);
     window->trial.step = NULL;
     if (window->trial.phase == TRIAL_LOADED) {
         window->trial.loaded_ns = took_ns;

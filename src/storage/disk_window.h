@@ -9,8 +9,8 @@
  * shrinks if the first took more than twice as long as the second. Otherwise it grows, provided
  * that it has limited a step.
  *
- * A delay that the window does not cause, such as a busy processor or another program's I/O, is as
- * likely to hit either step, so it cannot close the window. Nothing but the window's size outlasts
+ * The thread that makes a transfer times it, so a busy loop does not look like a slow disk. Any
+ * other delay that the window does not cause, such as another program's I/O, is as likely to hit either step, so it cannot close the window. Nothing but the window's size outlasts
  * a trial, and a trial changes that size by at most a half.
  *
  * A read of a bad sector can take many seconds. If no read has ended for WINDOW_HANG_NS, there are
@@ -67,7 +67,9 @@ void disk_window_add(struct disk_window *window, struct disk_step *step, bool co
  * governor_is_idle(). */
 void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns);
 
-void disk_window_end(struct disk_window *window, const struct disk_step *step, uint64_t now_ns);
+/* `took_ns` is the time of the transfer alone, without waits for the loop; 0: unknown. */
+void disk_window_end(struct disk_window *window, const struct disk_step *step, uint64_t took_ns,
+                     uint64_t now_ns);
 
 static inline uint64_t disk_window_in_flight(const struct disk_window *window)
 {

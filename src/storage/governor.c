@@ -61,7 +61,7 @@ void governor_journal_wrote(struct governor *g, uint64_t bytes, uint64_t ns)
     }
 }
 
-bool governor_has_read_since(const struct governor *g, uint64_t since_ns)
+static bool governor_has_read_since(const struct governor *g, uint64_t since_ns)
 {
     return g->window.in_flight[IO_SEGMENT_READS] > 0 || g->window.read_moved_ns > since_ns;
 }

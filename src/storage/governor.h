@@ -58,9 +58,6 @@ void governor_end_write(struct governor *g, uint64_t bytes);
 
 /* ---- decisions --------------------------------------------------------------------------------*/
 
-/* Returns true if a read of a segment has used the device since that time. */
-bool governor_has_read_since(const struct governor *g, uint64_t since_ns);
-
 /* Returns true if no I/O has to yield: for a while, there has been no small append, and no read
  * beside any append. */
 bool governor_is_idle(const struct governor *g, uint64_t now_ns);

@@ -4,6 +4,7 @@
  *   log.c            a log's life cycle and in-memory state
  *   append.c         appends: stamping, the segment plan, the journal, the tail
  *   read.c, find.c   reads, and searches by time
+ *   read_pieces.c    reads ahead for sequential readers
  *   governor.c       limits background I/O, so that small appends stay fast
  *   disk_window.c    the bytes of segment writes and reads at the device
  *   space.c          room for appends, and the reserve on the disk
@@ -45,6 +46,7 @@
 #include "storage/journal/recycler.h"
 #include "storage/journal/tail.h"
 #include "storage/log_dir.h"
+#include "storage/read_pieces.h"
 #include "storage/recovery/progress.h"
 #include "storage/remote/prepend.h"
 #include "storage/repair/repairs.h"
@@ -84,6 +86,7 @@ struct read_hint {
     int64_t base; /* of the segment */
     uint64_t position;
     uint64_t seen; /* bytes from there on that were read too */
+    uint64_t saved_ns;
 };
 
 enum { READ_HINTS = 8 };
@@ -169,6 +172,7 @@ struct log {
     struct list reads;       /* reads and searches in progress */
     struct read_hint *hints; /* READ_HINTS, the latest first; NULL until a file is read */
     struct list dir_link;    /* in checkpoints.new_names: its directory has unsynced entries */
+    struct pieces_history history;
 
     struct prepending *prepending; /* NULL: no log_prepend() is in progress */
     uint64_t start_lsn;            /* at least that of the last JOURNAL_LOG_START */
@@ -231,6 +235,7 @@ struct store {
     struct files files;
     struct index_cache cache;
     struct list loads; /* index loads in progress */
+    struct pieces pieces;
     struct buf scratch;
 
     struct writer writer;
@@ -383,6 +388,10 @@ static inline bool store_is_alone(const struct store *store)
 
 /* Begins the steps that wait for the disk window, as far as they fit. */
 void store_pump_disk(struct store *store);
+
+/* Tells the disk window that the request of a step has completed. */
+void store_end_step(struct store *store, const struct disk_step *step,
+                    const struct disk_request *req);
 
 uint64_t log_hash(const struct store *store, const struct uuid *topic_id, int32_t partition);
 

@@ -2,7 +2,8 @@
  *
  * The tail is served at once, from memory. For a segment the happy path is: find the position, from
  * the index or from where the last read ended; open the file; read about as many bytes as are
- * wanted; take the whole batches among them, each checked by its CRC.
+ * wanted; take the whole batches among them, each checked by its CRC. The bytes come from the
+ * pieces that were read ahead (read_pieces.h), else from the page cache, else from the disk.
  *
  * What can go wrong: the wanted batch lies further on or is longer than the piece read (read
  * again); the offset lies in a gap (continue in the next segment or the tail); the log is truncated
@@ -22,7 +23,7 @@
 enum {
     READ_MIN = 16 * 1024,
     READ_MAX = 4 * 1024 * 1024,
-    READS_AHEAD = 3,
+    NEXT_BASE = 8, /* bytes after a batch that are checked with it */
 };
 
 struct read_op {
@@ -41,14 +42,17 @@ struct read_op {
     struct blob *blob;
     struct disk_step step; /* unless the page cache has the bytes */
     struct disk_request req;
-    struct job job;  /* checks CRCs off the loop */
-    size_t got;      /* bytes in `blob` */
-    size_t verified; /* of these, the leading batches whose CRCs that job has found right */
+    struct pieces_wait pieces;
+    struct job job;   /* checks CRCs off the loop */
+    struct bytes got; /* in `blob`, from the position on */
+    size_t verified;  /* of these, the leading batches whose CRCs that job has found right */
     struct file_wait file;
     struct index_wait index;
     struct log_op_wait truncation;
-    bool in_use;   /* holds the segment's file open */
-    bool starting; /* log_read() has not returned yet, and will return the result */
+    bool is_sequential; /* it promptly continues an earlier read */
+    bool from_pieces;   /* `got` lies in a piece, or is a copy from pieces */
+    bool in_use;        /* holds the segment's file open */
+    bool starting;      /* log_read() has not returned yet, and will return the result */
     bool ended;
     int error;
 };
@@ -63,16 +67,6 @@ static void read_release_segment(struct read_op *op)
     }
     segment_unref(op->segment);
     op->segment = NULL;
-}
-
-static struct read_op *read_new_op(struct log *log, struct log_read *read)
-{
-    struct read_op *op = mem_zalloc(sizeof *op);
-    op->log = log_ref(log);
-    op->read = read;
-    list_push_back(&log->reads, &op->link);
-    log->store->reads++;
-    return op;
 }
 
 static void read_free_op(struct read_op *op)
@@ -150,8 +144,9 @@ static void read_save_hint(struct log *log, struct read_hint hint)
     }
     if (log->hints[0].base != hint.base || log->hints[0].offset != hint.offset) {
         memmove(log->hints + 1, log->hints, (READ_HINTS - 1) * sizeof *log->hints);
-        log->hints[0] = hint;
     }
+    log->hints[0] = hint;
+    log->hints[0].saved_ns = loop_now_ns(log->store->loop);
 }
 
 static void start_read(struct read_op *op);
@@ -207,7 +202,7 @@ static bool read_verify(const struct read_op *op, struct bytes piece, struct fou
     }
     uint64_t behind = rest.len - b->raw.len;
     bool is_last = op->position + f->at + b->raw.len == op->segment->written;
-    if (behind >= 8) {
+    if (behind >= NEXT_BASE) {
         f->bad = (int64_t)load_be64(rest.data + b->raw.len) <= batch_last_offset(b);
     } else if (!is_last && f->at > 0) {
         f->need = b->raw.len; /* read again from here, to see the next batch too */
@@ -225,9 +220,9 @@ static bool read_skip_damaged(const struct read_op *op, struct bytes piece, stru
     if (len <= 0 || op->position + f->at + (uint64_t)len >= op->segment->written) {
         return false;
     }
-    if ((uint64_t)len + 8 > rest.len) {
+    if ((uint64_t)len + NEXT_BASE > rest.len) {
         f->bad = false;
-        f->need = (uint64_t)len + 8;
+        f->need = (uint64_t)len + NEXT_BASE;
         return false;
     }
     int64_t next = (int64_t)load_be64(rest.data + len);
@@ -260,9 +255,10 @@ static struct found read_check(const struct read_op *op, struct bytes piece)
             return f;
         }
         bool before = batch_last_offset(&b) < read->offset;
-        bool first = f.to == f.from && read->at_least_one;
+        uint64_t taken = read->batches.len + f.to - f.from;
+        bool first = taken == 0 && read->at_least_one;
         f.full = !before && (batch_last_offset(&b) >= below ||
-                             (!first && f.to - f.from + b.raw.len > read->max_bytes));
+                             (!first && taken + b.raw.len > read->max_bytes));
         if (f.full) {
             return f;
         }
@@ -277,30 +273,97 @@ static struct found read_check(const struct read_op *op, struct bytes piece)
     return f;
 }
 
-static void read_save_end(const struct read_op *op, const struct found *f)
+/* Returns the bytes from `at` on that the read has brought into the page cache. */
+static uint64_t read_seen(const struct read_op *op, size_t at)
 {
-    read_save_hint(op->log, (struct read_hint){ .offset = f->next,
-                                                .base = op->segment->base,
-                                                .position = op->position + f->to,
-                                                .seen = op->got - f->to });
+    return op->from_pieces ? 0 : op->got.len - at;
 }
 
-static void read_answer(struct read_op *op, const struct found *f)
+static struct read_hint read_end_of(const struct read_op *op, const struct found *f)
+{
+    return (struct read_hint){ .offset = f->next,
+                               .base = op->segment->base,
+                               .position = op->position + f->to,
+                               .seen = read_seen(op, f->to) };
+}
+
+/* Moves the operation to the first byte that was not checked. */
+static void read_advance(struct read_op *op, const struct found *f)
+{
+    op->position += f->at;
+    op->base_min = f->base_min;
+    op->entry_last = f->entry_last;
+    op->need = f->need;
+    op->seen = read_seen(op, f->at);
+    op->len = max_u64(f->need, op->len);
+}
+
+/* Returns the fewest bytes with which the read can advance. */
+static uint64_t read_least(const struct read_op *op)
+{
+    return min_u64(max_u64(op->need, BATCH_HEADER) + NEXT_BASE,
+                   op->segment->written - op->position);
+}
+
+static struct pieces_range read_range(const struct read_op *op)
+{
+    uint64_t len = op->len - min_u64(op->len, op->read->batches.len);
+    return (struct pieces_range){ op->log, op->segment, op->position,
+                                  max_u64(len, read_least(op)) };
+}
+
+/* Takes the next bytes from the pieces. Returns false if the pieces do not have them. */
+static bool read_get_pieces(struct read_op *op)
+{
+    struct pieces_range range = read_range(op);
+    blob_unref(op->blob);
+    op->blob = pieces_get(&range, read_least(op), &op->got);
+    op->from_pieces = op->blob != NULL;
+    op->verified = 0;
+    return op->from_pieces;
+}
+
+/* A result continues in the next piece, so that the size of pieces does not limit it. Whatever is
+ * unusual there ends the result, and is left to the next read. */
+static bool read_gathers(struct read_op *op, struct found *f)
+{
+    const struct log_read *read = op->read;
+    if (!op->from_pieces || f->full || f->bad || (f->at == 0 && f->need <= op->need) ||
+        read->batches.len + max_u64(f->need, BATCH_HEADER) > min_u64(read->max_bytes, READ_MAX)) {
+        return false;
+    }
+    read_advance(op, f);
+    if (op->position >= op->segment->written || !read_get_pieces(op)) {
+        return false;
+    }
+    *f = read_check(op, op->got);
+    return f->from == 0;
+}
+
+static void read_answer(struct read_op *op, struct found f)
 {
     struct log_read *read = op->read;
     struct store *store = op->log->store;
-    struct bytes bytes = bytes_of(op->blob->data + f->from, f->to - f->from);
-    if (bytes.len < COPY_PIECE) {
-        chain_put(&read->batches, bytes.data, bytes.len);
-    } else {
-        chain_add(&read->batches, op->blob, bytes);
+    struct read_hint end = read_end_of(op, &f);
+    while (f.to > f.from || read->batches.len > 0) {
+        struct bytes bytes = bytes_part(op->got, f.from, f.to - f.from);
+        if (bytes.len >= COPY_PIECE) {
+            chain_add(&read->batches, op->blob, bytes);
+        } else if (bytes.len > 0) {
+            chain_put(&read->batches, bytes.data, bytes.len);
+        }
+        end = bytes.len > 0 ? read_end_of(op, &f) : end;
+        if (op->from_pieces) {
+            pieces_note_use(op->log, read->offset, end.offset);
+        }
+        if (!read_gathers(op, &f)) {
+            read_save_hint(op->log, end);
+            break;
+        }
     }
-    read->next = f->next;
-    if (bytes.len > 0) {
-        read_save_end(op, f);
-    }
+    read->next = end.offset;
     store->stats.segment_reads++;
-    store->stats.segment_read_bytes += bytes.len;
+    store->stats.segment_read_bytes += read->batches.len;
     read_finish(op, 0);
 }
 
@@ -324,33 +387,28 @@ static void read_seek(struct read_op *op, int64_t offset);
 /* Answers from the piece that was read, or reads on. */
 static void read_use_piece(struct read_op *op)
 {
-    struct found f = read_check(op, bytes_of(op->blob->data, op->got));
+    struct found f = read_check(op, op->got);
     if (f.skipped != SIZE_MAX) {
         log_set_damage_at(op->log, op->segment, op->position + f.skipped);
     }
-    bool short_file = op->got < op->len;
+    bool short_file = !op->from_pieces && op->got.len < op->len;
     if (read_misses_entry(op, &f)) {
         files_put(&op->log->store->files, op->segment);
         op->in_use = false;
         read_seek(op, f.entry_last - 1);
     } else if (read_has_no_records(op, &f)) {
-        read_save_end(op, &f);
+        read_save_hint(op->log, read_end_of(op, &f));
         op->read->offset = f.next;
         read_restart(op);
     } else if (f.to > f.from || f.full) {
-        read_answer(op, &f);
-    } else if (f.bad || (short_file && (f.at == op->got || f.need > 0)) ||
+        read_answer(op, f);
+    } else if (f.bad || (short_file && (f.at == op->got.len || f.need > 0)) ||
                (f.need > 0 && op->position + f.at + f.need > op->segment->written)) {
         read_damaged(op, op->position + f.at);
     } else if (f.need > 0 && !op->read->at_least_one && f.need > op->read->max_bytes) {
-        read_answer(op, &f);
+        read_answer(op, f);
     } else {
-        op->position += f.at;
-        op->base_min = f.base_min;
-        op->entry_last = f.entry_last;
-        op->need = f.need;
-        op->seen = op->got - f.at;
-        op->len = max_u64(f.need, op->len);
+        read_advance(op, &f);
         start_read(op);
     }
 }
@@ -359,7 +417,7 @@ static void read_verify_crcs(struct job *job)
 {
     struct read_op *op = container_of(job, struct read_op, job);
     struct batch b;
-    while (batch_parse(bytes_of(op->blob->data + op->verified, op->got - op->verified), &b) ==
+    while (batch_parse(bytes_part(op->got, op->verified, op->got.len - op->verified), &b) ==
                KAFKA_NONE &&
            batch_crc_ok(&b)) {
         op->verified += b.raw.len;
@@ -374,10 +432,19 @@ static void read_verified_crcs(struct job *job)
     }
 }
 
+static void read_got(struct read_op *op)
+{
+    struct loop *loop = op->log->store->loop;
+    if (offload_is_due(loop, NULL, op->got.len)) {
+        offload_start(loop, &op->job, read_verify_crcs, read_verified_crcs);
+    } else {
+        read_use_piece(op);
+    }
+}
+
 static void read_done(struct disk_request *req, int64_t result)
 {
     struct read_op *op = container_of(req, struct read_op, req);
-    struct store *store = op->log->store;
     if (!read_is_valid(op, result < 0 && result != -EIO ? (int)result : 0)) {
         return;
     }
@@ -385,13 +452,10 @@ static void read_done(struct disk_request *req, int64_t result)
         read_damaged(op, op->position);
         return;
     }
-    op->got = (size_t)result;
+    op->got = bytes_of(op->blob->data, (size_t)result);
+    op->from_pieces = false;
     op->verified = 0;
-    if (offload_is_due(store->loop, NULL, op->got)) {
-        offload_start(store->loop, &op->job, read_verify_crcs, read_verified_crcs);
-    } else {
-        read_use_piece(op);
-    }
+    read_got(op);
 }
 
 static uint8_t *read_buffer(struct read_op *op)
@@ -413,7 +477,7 @@ static void read_step_ended(struct disk_request *req, int64_t result)
 {
     struct read_op *op = container_of(req, struct read_op, req);
     struct store *store = op->log->store;
-    disk_window_end(&store->governor.window, &op->step, loop_clock_ns(store->loop));
+    store_end_step(store, &op->step, req);
     store_pump_disk(store);
     read_done(req, result);
 }
@@ -436,27 +500,38 @@ static void read_queue_step(struct read_op *op)
     store_pump_disk(op->log->store);
 }
 
-/* Brings the bytes behind a read that has begun into the page cache, so that its reader does not
- * wait for the disk each time. The kernel reads a long range piece by piece, so there are several
- * operations. Like cancelled operations, they have no reader. */
-static void read_ahead(const struct read_op *op)
+static void read_pieces_ready(struct loop_task *task)
 {
-    struct store *store = op->log->store;
-    uint64_t position = op->position + op->len;
-    uint64_t len = min_u64(max_u64(op->len, store->governor.window.least), READ_MAX);
-    for (unsigned i = 0; i < READS_AHEAD && position < op->segment->written; i++, position += len) {
-        struct read_op *ahead = read_new_op(op->log, NULL);
-        ahead->segment = segment_ref(op->segment);
-        ahead->position = position;
-        ahead->len = min_u64(len, op->segment->written - position);
-        check(files_get(&store->files, op->segment, NULL, 0, NULL) == 0); /* `op` has it open */
-        ahead->in_use = true;
-        read_queue_step(ahead);
+    struct read_op *op = container_of(task, struct read_op, pieces.ready);
+    if (!read_is_valid(op, 0)) {
+        return;
+    }
+    struct pieces_range range = read_range(op);
+    if (pieces_await(&range, &op->pieces)) {
+        return;
+    }
+    if (read_get_pieces(op)) {
+        loop_spend(op->log->store->loop, op->len / KIB(4));
+        read_got(op);
+    } else {
+        op->seen = 0;
+        read_queue_step(op);
     }
 }
 
+/* Returns true if the read continues in read_pieces_ready(). */
+static bool read_wants_pieces(struct read_op *op, bool may_begin)
+{
+    struct pieces_range range = read_range(op);
+    if (op->read->is_check || !pieces_want(&range, may_begin)) {
+        return false;
+    }
+    loop_defer(op->log->store->loop, LOOP_NEXT, &op->pieces.ready);
+    return true;
+}
+
 /* A read that the page cache cannot serve waits for the window, and holds no buffer meanwhile.
- * If the file system reports no hits, every read would repeat the read-ahead, so there is none. */
+ * If the file system reports no hits, pieces would also bypass what its cache has. */
 static void read_tried_cache(struct disk_request *req, int64_t result)
 {
     struct read_op *op = container_of(req, struct read_op, req);
@@ -465,11 +540,11 @@ static void read_tried_cache(struct disk_request *req, int64_t result)
     } else if (read_is_valid(op, 0)) {
         blob_unref(op->blob);
         op->blob = NULL;
-        read_queue_step(op);
-        bool continues = op->position > 0 && op->entry_last < 0;
-        if (continues && result == -EAGAIN && store_is_alone(op->log->store) &&
-            list_empty(&op->step.link)) {
-            read_ahead(op);
+        if (!op->read->is_check) {
+            pieces_note_miss(op->log, op->read->offset);
+        }
+        if (!read_wants_pieces(op, op->is_sequential && result == -EAGAIN)) {
+            read_queue_step(op);
         }
     }
 }
@@ -508,7 +583,7 @@ static void start_read(struct read_op *op)
     file_read_ahead(files_of(segment), false);
     if (op->seen >= op->len) {
         read_submit(op, read_done);
-    } else {
+    } else if (!read_wants_pieces(op, false)) {
         page_cache_read(store->loop, &op->req, files_of(segment), read_buffer(op), op->len,
                         op->position, read_tried_cache);
     }
@@ -584,6 +659,7 @@ static bool use_hint(struct read_op *op)
             op->position = hint->position;
             op->seen = hint->seen;
             op->base_min = hint->offset;
+            op->is_sequential = loop_now_ns(log->store->loop) < hint->saved_ns + PIECES_PAUSE_NS;
             return true;
         }
     }
@@ -608,6 +684,7 @@ static void read_locate(struct read_op *op)
     op->n_truncations = log->n_truncations;
     op->entry_last = -1;
     op->need = op->seen = 0;
+    op->is_sequential = false;
     op->len = min_u64(max_u64(op->read->max_bytes, READ_MIN), READ_MAX);
     if (use_hint(op)) {
         open_file_of(op);
@@ -674,7 +751,12 @@ int log_read(struct log *log, struct log_read *read)
     if (read->is_remote) {
         return error;
     }
-    struct read_op *op = read->op = read_new_op(log, read);
+    struct read_op *op = read->op = mem_zalloc(sizeof *op);
+    op->log = log_ref(log);
+    op->read = read;
+    loop_task_init(&op->pieces.ready, read_pieces_ready);
+    list_push_back(&log->reads, &op->link);
+    log->store->reads++;
     op->starting = true;
     read_locate(op);
     op->starting = false;

@@ -128,6 +128,7 @@ static bool read_piece(struct scrub *scrub, struct log *log)
         .below = min_i64(below, log_memory_start(log)),
         .max_bytes = PIECE,
         .at_least_one = true,
+        .is_check = true,
         .done = piece_read,
     };
     if (log->damage != NULL || scrub->read.offset >= scrub->read.below) {

@@ -50,6 +50,12 @@ void store_pump_disk(struct store *store)
     }
 }
 
+void store_end_step(struct store *store, const struct disk_step *step,
+                    const struct disk_request *req)
+{
+    disk_window_end(&store->governor.window, step, req->took_ns, loop_clock_ns(store->loop));
+}
+
 static void store_pump_again(struct timer *timer)
 {
     store_pump_disk(container_of(timer, struct store, pump_timer));
@@ -267,6 +273,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     files_init(&store->files, loop, store->config.open_files_max, &FILES_EVENTS, store);
     writer_init(store);
     direct_init(store);
+    pieces_init(store);
     store_init_governor(store);
     list_init(&store->log_ops);
     list_init(&store->prepends);
@@ -328,6 +335,7 @@ void store_free(struct store *store)
     backup_release(store);
     stray_dirs_release(store);
     cleaner_free(store);
+    pieces_release(store);
     wait_table_release(store);
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);

@@ -159,9 +159,33 @@ MUTANTS = {
     ),
     "one-pause-counts-as-a-lasting-overload": (
         "src/storage/segment/direct_write.c",
-        "now_ns < direct->overloaded_until_ns + NS_PER_S;",
+        "now_ns < direct->overloaded_until_ns + OVERLOADED_AGAIN_NS;",
         "now_ns > 0;",
         "storage-direct_write_test", "only_an_overload_that_returns_at_once_has_a_lasting_effect",
+    ),
+    "a-pause-counts-as-an-overload": (
+        "src/storage/segment/direct_write.c",
+        " || !write_back_is_behind(store)",
+        "",
+        "storage-direct_write_test", "only_a_slow_journal_beside_lagging_write_back_is_an_overload",
+    ),
+    "pieces-survive-a-truncation": (
+        "src/storage/read_pieces.c",
+        " && piece->n_truncations == range->log->n_truncations",
+        "",
+        "storage-read_pieces_test", "a_truncation_invalidates_pieces",
+    ),
+    "pieces-are-not-verified": (
+        "src/storage/read.c",
+        "    op->from_pieces = op->blob != NULL;\n    op->verified = 0;",
+        "    op->from_pieces = op->blob != NULL;\n    op->verified = op->got.len;",
+        "storage-read_pieces_test", "every_checksum_in_a_piece_is_verified",
+    ),
+    "a-second-reader-bypasses-the-page-cache": (
+        "src/storage/read_pieces.c",
+        "history->shared_until_ns = now_ns + SHARED_NS;",
+        "history->shared_until_ns = now_ns;",
+        "storage-read_pieces_test", "two_readers_share_one_read_of_the_disk",
     ),
     "direct-appends-stay-direct": (
         "src/storage/segment/direct_write.c",

@@ -18,7 +18,8 @@ enum { BUDGET_FACTOR = 4 };
     X(SOCKETS, 3, UINT64_MAX)                                                                      \
     X(PEER_SOCKETS, 4, UINT64_MAX)                                                                 \
     X(TAILS, 3, UINT64_MAX)                                                                        \
-    X(SPARES, 4, MIB(16))                                                                          \
+    X(SPARES, 8, MIB(16))                                                                          \
+    X(PIECES, 8, MIB(128))                                                                         \
     X(INDEXES, 16, UINT64_MAX)                                                                     \
     X(COMPACTION_KEYS, 6, UINT64_MAX)                                                              \
     X(FEEDS, 8, UINT64_MAX)                                                                        \

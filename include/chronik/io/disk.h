@@ -22,6 +22,7 @@ struct disk_request {
      * -errno. The callback may reuse or free the request. */
     void (*done)(struct disk_request *req, int64_t result);
     struct disk_op *op; /* the backend's state; NULL when the request is idle */
+    uint64_t took_ns;   /* of a read or write on a thread of the pool, without any queue; else 0 */
 };
 
 typedef void disk_done(struct disk_request *req, int64_t result);
@@ -39,6 +40,11 @@ void disk_close(struct loop *loop, struct file *file);
 /* Reads `len` bytes at `at`, or up to the end of the file. */
 void disk_read(struct loop *loop, struct disk_request *req, struct file *file, void *to, size_t len,
                uint64_t at, disk_done *done);
+
+/* Like disk_read(), but with O_DIRECT if the file system allows it. `to`, `len` and `at` must be
+ * multiples of FILE_BLOCK. The kernel first writes back any dirty pages of the range. */
+void disk_read_past_cache(struct loop *loop, struct disk_request *req, struct file *file, void *to,
+                          size_t len, uint64_t at, disk_done *done);
 
 /* Writes the `n` pieces one after the other from `at` on. On a FILE_DURABLE file they are on stable
  * storage when the request completes with 0. */

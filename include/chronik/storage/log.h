@@ -146,8 +146,9 @@ struct log_read {
     bool at_least_one;  /* in: give the first batch even when it is larger than max_bytes */
     /* in: skip batches that compaction has emptied if more follow; `offset` moves past them */
     bool want_records;
-    bool is_local;                                  /* in: never read from remote storage */
-    bool is_remote;                                 /* out: `op` is a struct log_remote_op */
+    bool is_local;  /* in: never read from remote storage */
+    bool is_check;  /* in: a background check; nothing is read ahead */
+    bool is_remote; /* out: `op` is a struct log_remote_op */
     void (*done)(struct log_read *read, int error); /* in */
     void *arg;                                      /* in: for the caller */
     /* out: references to the tail or to read buffers; the caller releases them */

@@ -3,7 +3,8 @@
  * A request becomes a `disk_op`, which goes to the ring, or, where there is no ring or the kernel's
  * ring does not support the operation, to a pool thread that runs the blocking call of io/file.h.
  * Either way disk_complete() is called in the events step. In both backends requests on durable
- * files have a lane of their own: they wait for nothing else.
+ * files have a lane of their own: they wait for nothing else. With several disks, only those
+ * requests use the ring, because the pool has threads for each disk.
  *
  * The loop's thread itself never opens, closes, reads or writes a file: any of these may block on
  * the disk, even a close. */
@@ -46,19 +47,36 @@ static int run_write_through(struct disk_op *op)
 static int run_write(struct disk_op *op)
 {
     struct transfer *t = &op->transfer;
-    if (op->fill != NULL) {
-        op->fill(op->req);
-    }
     if (op->through) {
         return run_write_through(op);
     }
     if (op->past_cache) {
         file_preallocate(op->file, t->at, t->iov->iov_len);
-        transfer_past_cache(t, op->file);
+        t->direct_fd = file_reopen_direct(op->file, O_WRONLY);
     }
     int error = file_write_all(op->file, t);
     transfer_through_cache(t);
     return error;
+}
+
+/* Anything but a complete direct read is left to the page cache: the end of the file, a file system
+ * without O_DIRECT, and a device with larger blocks. A bad sector is not read twice. */
+static int64_t run_read_past_cache(const struct disk_op *op)
+{
+    const struct iovec *to = &op->single;
+    int fd = file_reopen_direct(op->file, O_RDONLY);
+    int64_t got = 0;
+    if (fd >= 0) {
+        got = pread(fd, to->iov_base, to->iov_len, (off_t)op->transfer.at);
+        got = got >= 0 ? got : errno == EIO ? -EIO : 0;
+        close(fd);
+    }
+    if (got < 0 || (size_t)got == to->iov_len) {
+        return got;
+    }
+    int64_t rest = file_read_at(op->file, (uint8_t *)to->iov_base + got, to->iov_len - (size_t)got,
+                                op->transfer.at + (uint64_t)got);
+    return rest < 0 ? rest : got + rest;
 }
 
 static int64_t run_blocking(struct disk_op *op)
@@ -73,6 +91,9 @@ static int64_t run_blocking(struct disk_op *op)
     case DISK_READ:
         if (op->only_cached) {
             return page_cache_copy(op->file, op->single.iov_base, op->single.iov_len, t->at);
+        }
+        if (op->past_cache) {
+            return run_read_past_cache(op);
         }
         /* From the start: the ring may have begun the transfer. */
         return file_readv_at(op->file, t->iov, t->n, t->at - t->moved);
@@ -91,7 +112,12 @@ static int64_t run_blocking(struct disk_op *op)
 static void disk_run_on_thread(struct work *work)
 {
     struct disk_op *op = container_of(work, struct disk_op, work);
+    if (op->fill != NULL) {
+        op->fill(op->req);
+    }
+    uint64_t began_ns = uv_hrtime();
     op->result = run_blocking(op);
+    op->took_ns = uv_hrtime() - began_ns;
 }
 
 static void ran_on_thread(struct work *work)
@@ -125,7 +151,7 @@ static void disk_start(struct loop *loop, struct disk_op *op)
     op->work.lane = durable ? LANE_DURABLE : op->only_cached ? LANE_CACHE : LANE_DISK;
     op->work.disk =
         durable ? NULL : pool_disk_of(&loop->pool, op->file != NULL ? op->file->path : op->path);
-    if (loop->ring == NULL || !ring_start(loop->ring, op)) {
+    if (loop->ring == NULL || op->work.disk != NULL || !ring_start(loop->ring, op)) {
         disk_use_thread(op);
     }
 }
@@ -146,9 +172,11 @@ void disk_complete(struct disk_op *op)
         timer_set_in(&op->again, DESCRIPTORS_WAIT_MS * NS_PER_MS);
         return;
     }
+    uint64_t took_ns = op->took_ns;
     free(op->path);
     free(op);
     if (req != NULL) {
+        req->took_ns = took_ns;
         req->op = NULL;
         req->done(req, result);
     }
@@ -203,6 +231,15 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
                uint64_t at, disk_done *done)
 {
     disk_start(loop, disk_new_read(req, file, to, len, at, done));
+}
+
+void disk_read_past_cache(struct loop *loop, struct disk_request *req, struct file *file, void *to,
+                          size_t len, uint64_t at, disk_done *done)
+{
+    check(((uintptr_t)to | len | at) % FILE_BLOCK == 0);
+    struct disk_op *op = disk_new_read(req, file, to, len, at, done);
+    op->past_cache = true;
+    disk_start(loop, op);
 }
 
 void page_cache_read(struct loop *loop, struct disk_request *req, struct file *file, void *to,

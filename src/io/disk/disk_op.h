@@ -14,13 +14,14 @@ struct disk_op {
     enum disk_kind kind;
     struct disk_request *req; /* NULL: no completion is reported (close) */
     int64_t result;
+    uint64_t took_ns;
 
     struct file *file;
     struct transfer transfer; /* reads and writes */
     struct iovec single;      /* the one piece of a read */
     bool only_cached;         /* read: see page_cache_read() */
     bool through;             /* write: see disk_write_through() */
-    bool past_cache;          /* write: see disk_write_past_cache() */
+    bool past_cache;          /* see disk_read_past_cache() and disk_write_past_cache() */
     disk_fill *fill;          /* write: may be NULL */
     bool syncing;             /* a durable write without O_DIRECT: written, now fdatasync */
 

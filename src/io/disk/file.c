@@ -165,11 +165,13 @@ void transfer_start(struct transfer *t, const struct iovec *iov, unsigned n, uin
     transfer_advance(t, 0);
 }
 
-void transfer_past_cache(struct transfer *t, const struct file *file)
+int file_reopen_direct(const struct file *file, int access)
 {
-    char path[32]; /* reopens the file: O_DIRECT is per descriptor */
+    char path[32];
     snprintf(path, sizeof path, "/proc/self/fd/%d", file->fd);
-    t->direct_fd = open(path, O_WRONLY | O_DIRECT | O_CLOEXEC);
+    int flags = access | O_DIRECT | O_CLOEXEC;
+    int fd = open(path, flags | O_NOATIME);
+    return fd < 0 && errno == EPERM ? open(path, flags) : fd; /* another user's file */
 }
 
 void transfer_through_cache(struct transfer *t)

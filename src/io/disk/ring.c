@@ -187,22 +187,14 @@ static void ring_admit(struct ring *ring, enum lane lane)
     }
 }
 
-static unsigned ring_share(const struct loop *loop)
-{
-    return (unsigned)max_u64(loop->ring->caps[LANE_DISK] / loop->pool.n_disks, 1);
-}
-
 bool ring_start(struct ring *ring, struct disk_op *op)
 {
     bool needs_thread = op->only_cached || op->past_cache || op->through || op->fill != NULL;
     if ((ring->kinds & (UINT32_C(1) << op->kind)) == 0 || needs_thread) {
         return false;
     }
-    struct work *work = &op->work;
-    if (work->disk == NULL || lane_share_admit(&work->disk->ring, ring_share(work->loop), work)) {
-        list_push_back(&ring->waiting[work->lane], &work->link);
-        ring_admit(ring, work->lane);
-    }
+    list_push_back(&ring->waiting[op->work.lane], &op->work.link);
+    ring_admit(ring, op->work.lane);
     return true;
 }
 
@@ -220,10 +212,6 @@ static void ring_handle(struct ring *ring, struct disk_op *op, int res)
         return;
     }
     enum lane lane = op->work.lane;
-    struct work *next = op->work.disk != NULL ? lane_share_next(&op->work.disk->ring) : NULL;
-    if (next != NULL) {
-        list_push_back(&ring->waiting[lane], &next->link);
-    }
     list_remove(&op->work.link);
     ring->running[lane]--;
     ring_admit(ring, lane);

@@ -47,7 +47,6 @@ void loop_reserve_threads(struct loop *loop, char *const *dirs, unsigned n_dirs,
         for (unsigned lane = 0; lane < LANES; lane++) {
             list_init(&pool->disks[i].lanes[lane].waiting);
         }
-        list_init(&pool->disks[i].ring.waiting);
     }
     unsigned threads = DURABLE_THREADS + DURABLE_THREADS_PER_DISK * pool->n_disks + network_threads;
     pool->network_threads = network_threads;
@@ -77,7 +76,8 @@ struct pool_disk *pool_disk_of(const struct pool *pool, const char *path)
     return NULL;
 }
 
-bool lane_share_admit(struct lane_share *share, unsigned cap, struct work *work)
+/* Returns true if the work fits into the share of `cap`; else queues it. */
+static bool lane_share_admit(struct lane_share *share, unsigned cap, struct work *work)
 {
     if (share->admitted == cap) {
         list_push_back(&share->waiting, &work->link);
@@ -87,7 +87,8 @@ bool lane_share_admit(struct lane_share *share, unsigned cap, struct work *work)
     return true;
 }
 
-struct work *lane_share_next(struct lane_share *share)
+/* Call when admitted work has ended. Returns the work that is admitted in its place, or NULL. */
+static struct work *lane_share_next(struct lane_share *share)
 {
     struct list *link = list_pop_front(&share->waiting);
     share->admitted -= link == NULL;

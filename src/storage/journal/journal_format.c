@@ -42,8 +42,9 @@
  *    payload */
 #include "journal_format.h"
 
+#include "hash_wide.h"
+
 #include <chronik/base/crc32c.h>
-#include <chronik/base/map.h>
 #include <chronik/wire/records.h>
 
 #include <errno.h>
@@ -146,7 +147,7 @@ uint64_t journal_hash(uint64_t hash, size_t at, const uint8_t *from, size_t len)
 {
     while (len > 0) {
         size_t step = min_u64(len, JOURNAL_BLOCK - at % JOURNAL_BLOCK);
-        hash = hash * HASH_FACTOR + hash_bytes(0, from, step);
+        hash = hash * HASH_FACTOR + hash_wide(from, step);
         at += step;
         from += step;
         len -= step;

@@ -19,10 +19,13 @@ enum {
     LARGE_SEGMENT = 5000,     /* times `direct_bytes`: smaller segments fill too soon */
 };
 
-/* A journal write this slow, with much in flight, makes large appends direct for a while. */
-#define OVERLOADED_WRITE_NS (8 * NS_PER_MS)
-#define OVERLOADED_MIN_NS   (125 * NS_PER_MS)
+/* A slow journal write, with much in flight, makes large appends direct for a while. It is slow if
+ * the journal has advanced at less than 125 MB/s. */
+#define SLOW_WRITE_NS       (3 * NS_PER_MS)
+#define SLOW_NS_PER_BYTE    8
+#define OVERLOADED_MIN_NS   (250 * NS_PER_MS)
 #define OVERLOADED_MAX_NS   (8 * NS_PER_S)
+#define OVERLOADED_AGAIN_NS (3 * NS_PER_S) /* write-back needs that long to fall behind again */
 
 #define COVER_NS     (200 * NS_PER_MS) /* large appends wait for a checkpoint of their segment */
 #define DRAIN_NS     (2 * NS_PER_S)    /* a checkpoint waits for direct appends */
@@ -70,32 +73,23 @@ static uint64_t log_in_flight(const struct log *log, uint64_t most)
     return bytes;
 }
 
-/* Write-back that falls behind slows the journal, so a long queue in the journal shows that the
- * disk cannot take two copies of the load. A pause of the disk looks the same, and direct appends
- * remove the queue. The verdict therefore expires soon, and lasts longer only if the queue returns
- * within a second. */
+/* The disk cannot take two copies of the load if the journal is slow while write-back falls behind.
+ * A pause of the process or a queue of reads delays a journal write too, but write-back keeps up.
+ * Direct appends remove the evidence. The verdict therefore expires soon, and lasts longer only if
+ * the overload returns. */
 void direct_journal_wrote(struct store *store, uint64_t ns)
 {
     struct direct_writes *direct = &store->direct;
-    uint64_t now_ns = loop_now_ns(store->loop);
-    if (ns < OVERLOADED_WRITE_NS || now_ns < direct->overloaded_until_ns ||
-        journal_in_flight(store->journal) < direct_much(store)) {
+    uint64_t now_ns = loop_now_ns(store->loop), bytes = journal_in_flight(store->journal);
+    bool is_slow = ns >= max_u64(SLOW_WRITE_NS, bytes * SLOW_NS_PER_BYTE);
+    if (!is_slow || bytes < direct_much(store) || !write_back_is_behind(store) ||
+        now_ns < direct->overloaded_until_ns) {
         return;
     }
-    if (governor_has_read_since(&store->governor, now_ns - ns) && !write_back_is_behind(store)) {
-        return; /* the queue consists of reads, and a direct append would pass it several times */
-    }
-    bool is_again = now_ns < direct->overloaded_until_ns + NS_PER_S;
+    bool is_again = now_ns < direct->overloaded_until_ns + OVERLOADED_AGAIN_NS;
     direct->overloaded_ns = is_again ? min_u64(4 * direct->overloaded_ns, OVERLOADED_MAX_NS) : 0;
     direct->overloaded_ns = max_u64(direct->overloaded_ns, OVERLOADED_MIN_NS);
     direct->overloaded_until_ns = now_ns + direct->overloaded_ns;
-}
-
-/* Direct appends that queue up prove the same. */
-static bool direct_disk_is_overloaded(const struct store *store)
-{
-    return loop_now_ns(store->loop) < store->direct.overloaded_until_ns ||
-           store->slabs.unrecorded_bytes >= DIRECT_MAX;
 }
 
 /* A direct write saves the disk a second copy, and costs a second wait and a write for each log.
@@ -107,7 +101,8 @@ static bool direct_pays(struct log *log, uint64_t len)
     uint64_t much = direct_much(log->store);
     uint64_t own = min_u64(len + log_in_flight(log, 2 * much), 2 * much);
     log->in_flight = max_u64(own, log->in_flight - log->in_flight / 16);
-    return direct_disk_is_overloaded(log->store) || log->in_flight >= much;
+    return log->in_flight >= much ||
+           loop_now_ns(log->store->loop) < log->store->direct.overloaded_until_ns;
 }
 
 /* Appends to this segment are journalled until a checkpoint covers it. Large appends wait for that,

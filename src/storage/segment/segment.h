@@ -49,10 +49,11 @@ struct segment {
     uint32_t refs;
     bool has_file;
     bool has_index_files;
-    bool closed;   /* it takes no further batch */
-    bool removed;  /* no longer part of its log */
-    bool loading;  /* its index is being loaded */
-    bool swapping; /* in recovery: its file may still be named .swap */
+    bool has_no_pieces; /* reading ahead has failed (read_pieces.h) */
+    bool closed;        /* it takes no further batch */
+    bool removed;       /* no longer part of its log */
+    bool loading;       /* its index is being loaded */
+    bool swapping;      /* in recovery: its file may still be named .swap */
 };
 
 /* Returns true if compaction has purged an expired tombstone or marker from this batch. Compaction

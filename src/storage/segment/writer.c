@@ -224,7 +224,7 @@ static void writer_step_ended(struct disk_request *req, int64_t result)
 {
     struct writing *w = container_of(req, struct writing, req);
     struct store *store = w->log->store;
-    disk_window_end(&store->governor.window, &w->step, loop_clock_ns(store->loop));
+    store_end_step(store, &w->step, req);
     w->stepped_ns = store->writer.step_ended_ns = loop_now_ns(store->loop);
     w->moved += w->piece.iov_len;
     if (result == 0 && w->moved < w->data.iov_len) {

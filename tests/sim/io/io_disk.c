@@ -139,6 +139,7 @@ static void report(struct ready *ready)
     op_free(op);
     if (req != NULL) {
         req->op = NULL;
+        req->took_ns = 0;
         req->done(req, result);
     }
 }
@@ -329,6 +330,13 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
     op->at = at;
     check_aligned(file, op->iov, 1, at);
     start(op);
+}
+
+void disk_read_past_cache(struct loop *loop, struct disk_request *req, struct file *file, void *to,
+                          size_t len, uint64_t at, disk_done *done)
+{
+    check(((uintptr_t)to | len | at) % FILE_BLOCK == 0);
+    disk_read(loop, req, file, to, len, at, done);
 }
 
 /* Some reads take each path. */

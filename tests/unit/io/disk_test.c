@@ -282,6 +282,31 @@ static void a_write_may_go_past_the_page_cache(void **state)
     free(path);
 }
 
+static void a_read_may_go_past_the_page_cache(void **state)
+{
+    struct disk_case *c = case_of(state);
+    enum { WHOLE = 64 * FILE_BLOCK, LEN = WHOLE + 1001, ROOM = WHOLE + 2 * FILE_BLOCK };
+    char *path = in(c, "a");
+    uint8_t *data = mem_alloc_aligned(FILE_BLOCK, ROOM),
+            *back = mem_alloc_aligned(FILE_BLOCK, ROOM);
+    struct file *file = NULL;
+    for (size_t i = 0; i < LEN; i++) {
+        data[i] = (uint8_t)(i * 7 / 5);
+    }
+    assert_int_equal(AWAIT(c, disk_open, path, FILE_READ | FILE_WRITE | FILE_CREATE, &file), 0);
+    struct iovec piece = { data, LEN }; /* its last block stays dirty in the page cache */
+    assert_int_equal(AWAIT(c, disk_write_past_cache, file, &piece, 0, NULL), 0);
+    assert_int_equal(AWAIT(c, disk_read_past_cache, file, back, ROOM, 0), LEN);
+    assert_memory_equal(back, data, LEN);
+    if (knows_o_direct(c->dir)) {
+        assert_in_range(pages_cached(path, LEN), 0, 1);
+    }
+    disk_close(c->loop, file);
+    free(data);
+    free(back);
+    free(path);
+}
+
 /* What the disk has moved on behalf of this thread. */
 static uint64_t moved_by_this_thread(void)
 {
@@ -758,6 +783,7 @@ static const struct backend_test TESTS[] = {
     BACKEND_TEST(more_pieces_than_a_call_takes_are_written),
     BACKEND_TEST(a_short_write_goes_on),
     BACKEND_TEST(a_write_may_go_past_the_page_cache),
+    BACKEND_TEST(a_read_may_go_past_the_page_cache),
     BACKEND_TEST(the_loops_thread_leaves_every_transfer_to_others),
     BACKEND_TEST(an_open_waits_for_a_descriptor),
     BACKEND_TEST(a_job_waits_for_a_descriptor),

@@ -1,5 +1,5 @@
-/* The shares of several disks in the thread pool and in the ring. Opening a FIFO for reading blocks
- * until it has a writer, like any call on a disk that hangs. */
+/* The shares of several disks in the thread pool. Opening a FIFO for reading blocks until
+ * it has a writer, like any call on a disk that hangs. */
 #include "io_test.h"
 
 #include "io/internal.h"
@@ -83,6 +83,35 @@ static void a_disk_that_hangs_holds_up_nothing_else(void **state)
     test_dir_remove(dirs[1]);
 }
 
+static void the_limit_of_a_disk_does_not_depend_on_the_number_of_disks(void **state)
+{
+    enum { DISKS = 24, REQUESTS = 16 };
+    static struct call calls[REQUESTS];
+    char *dirs[DISKS] = { test_dir() }, *fifo = mem_sprintf("%s/fifo", dirs[0]);
+    struct loop *loop;
+    struct wait wait;
+    for (unsigned i = 1; i < DISKS; i++) {
+        dirs[i] = "/unused";
+    }
+    assert_int_equal(mkfifo(fifo, 0600), 0);
+    assert_int_equal(loop_new(*(enum loop_backend *)*state, &loop), 0);
+    loop_reserve_threads(loop, dirs, DISKS, 0);
+
+    wait_for(&wait, loop, REQUESTS);
+    for (size_t i = 0; i < REQUESTS; i++) {
+        calls[i] = (struct call){ .wait = &wait };
+        disk_open(loop, &calls[i].req, fifo, FILE_READ, &calls[i].file, request_ended);
+    }
+    unsigned running = loop->pool.running[LANE_DISK];
+    int writer = open(fifo, O_RDWR);
+    loop_run(loop);
+    assert_int_equal(running, REQUESTS);
+    close(writer);
+    loop_free(loop);
+    free(fifo);
+    test_dir_remove(dirs[0]);
+}
+
 static void read_ended(struct disk_request *req, int64_t result)
 {
     assert_true(result == 1 || result == -ENOTSUP);
@@ -159,6 +188,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_disk_that_hangs_holds_up_nothing_else, &threads),
         cmocka_unit_test_prestate(a_disk_that_hangs_holds_up_nothing_else, &any),
+        cmocka_unit_test_prestate(the_limit_of_a_disk_does_not_depend_on_the_number_of_disks, &any),
         cmocka_unit_test(a_cached_read_waits_for_no_other_request),
         cmocka_unit_test(a_path_is_on_the_disk_of_its_directory),
         cmocka_unit_test(the_lanes_of_sixty_disks_fit_into_the_largest_pool),

@@ -5,6 +5,7 @@ chronik_test(storage/disk_window_test USES chronik_storage)
 chronik_test(storage/epochs_test USES chronik_storage)
 chronik_test(storage/files_test USES chronik_storage)
 chronik_test(storage/governor_test USES chronik_storage)
+chronik_test(storage/hash_wide_test USES chronik_storage)
 chronik_test(storage/index_test USES chronik_storage)
 chronik_test(storage/kafka_files_test USES chronik_storage)
 chronik_test(storage/producers_test USES chronik_storage)
@@ -14,7 +15,7 @@ chronik_test(storage/sync_batch_test USES chronik_storage)
 add_library(storage_fixture STATIC dump_fixture.c store_fixture.c)
 target_link_libraries(storage_fixture PUBLIC chronik_storage test_cases)
 foreach(test adopt append base clean depth truncate discard dump find journal model direct_write
-        read numbers prepend reclaim remote removal retain scrub snapshots space store strays
+        read read_pieces numbers prepend reclaim remote removal retain scrub snapshots space store strays
         txns write_back)
   chronik_test(storage/${test}_test USES storage_fixture)
 endforeach()
@@ -23,7 +24,9 @@ target_link_options(storage-depth_test PRIVATE
 target_link_options(storage-write_back_test PRIVATE -Wl,--wrap=disk_write_past_cache)
 target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
-target_link_options(storage-read_test PRIVATE -Wl,--wrap=page_cache_copy,--wrap=disk_read)
+target_link_options(storage-read_test PRIVATE -Wl,--wrap=page_cache_copy)
+target_link_options(storage-read_pieces_test PRIVATE
+                    -Wl,--wrap=page_cache_copy,--wrap=disk_read,--wrap=disk_read_past_cache)
 target_link_options(storage-reclaim_test PRIVATE
                     -Wl,--wrap=file_truncate,--wrap=dir_sync,--wrap=file_remove)
 target_link_options(storage-snapshots_test PRIVATE -Wl,--wrap=file_replace)

@@ -92,15 +92,22 @@ static uint64_t append_some(struct fixture *fx, uint64_t *first)
     return fx->store->stats.direct_bytes - before;
 }
 
-/* A journal write returns after a second, with much in flight. `ago_ns`: since the last verdict has
- * ended. Returns the length of the new verdict. */
+/* Reports a journal write that took `ns`, with so many bytes in flight and to be written back. */
+static void report_write(struct store *store, uint64_t ns, uint64_t in_flight, uint64_t unwritten)
+{
+    store->journal->queued += in_flight;
+    store->slabs.unwritten_bytes += unwritten;
+    direct_journal_wrote(store, ns);
+    store->slabs.unwritten_bytes -= unwritten;
+    store->journal->queued -= in_flight;
+}
+
+/* `ago_ns`: since the last verdict has ended. Returns the length of the new verdict. */
 static uint64_t overload(struct fixture *fx, uint64_t ago_ns)
 {
     struct store *store = fx->store;
     store->direct.overloaded_until_ns = loop_now_ns(fx->loop) - ago_ns;
-    store->journal->queued += MIB(1);
-    direct_journal_wrote(store, NS_PER_S);
-    store->journal->queued -= MIB(1);
+    report_write(store, NS_PER_S, MIB(1), MIB(8));
     return store->direct.overloaded_ns;
 }
 
@@ -125,25 +132,27 @@ static void only_an_overload_that_returns_at_once_has_a_lasting_effect(void **st
 {
     struct fixture *fx = *state;
     begin_log(fx);
-    direct_journal_wrote(fx->store, NS_PER_S); /* with nothing in flight */
-    assert_int_equal(fx->store->direct.overloaded_until_ns, 0);
-    uint64_t once_ns = overload(fx, 2 * NS_PER_S), last_ns = 0;
-    assert_in_range(once_ns, 1, 200 * NS_PER_MS);
-    assert_int_equal(overload(fx, 2 * NS_PER_S), once_ns);
+    uint64_t once_ns = overload(fx, 4 * NS_PER_S), last_ns = 0;
+    assert_in_range(once_ns, 1, 250 * NS_PER_MS);
+    assert_int_equal(overload(fx, 4 * NS_PER_S), once_ns);
     for (unsigned i = 0; i < 10; i++) {
         last_ns = overload(fx, 300 * NS_PER_MS);
     }
     assert_in_range(last_ns, 4 * NS_PER_S, 10 * NS_PER_S);
-    assert_int_equal(overload(fx, 2 * NS_PER_S), once_ns);
+    assert_int_equal(overload(fx, 4 * NS_PER_S), once_ns);
     fixture_close(fx);
 }
 
-static void a_queue_of_reads_is_no_overload(void **state)
+static void only_a_slow_journal_beside_lagging_write_back_is_an_overload(void **state)
 {
     struct fixture *fx = *state;
     begin_log(fx);
-    fx->store->governor.window.read_moved_ns = loop_now_ns(fx->loop);
-    assert_int_equal(overload(fx, 2 * NS_PER_S), 0);
+    report_write(fx->store, NS_PER_S, MIB(1), 0);            /* a pause, or a queue of reads */
+    report_write(fx->store, 15 * NS_PER_MS, MIB(4), MIB(8)); /* a long queue on a fast disk */
+    report_write(fx->store, NS_PER_S, KIB(4), MIB(8));       /* little load */
+    assert_int_equal(fx->store->direct.overloaded_until_ns, 0);
+    report_write(fx->store, 15 * NS_PER_MS, MIB(1), MIB(8));
+    assert_true(fx->store->direct.overloaded_until_ns > loop_now_ns(fx->loop));
     fixture_close(fx);
 }
 
@@ -597,7 +606,7 @@ int main(void)
         BOTH_BACKENDS(smaller_batches_are_written_once_when_many_are_under_way),
         BOTH_BACKENDS(an_overloaded_disk_is_spared_the_second_copy),
         BOTH_BACKENDS(only_an_overload_that_returns_at_once_has_a_lasting_effect),
-        BOTH_BACKENDS(a_queue_of_reads_is_no_overload),
+        BOTH_BACKENDS(only_a_slow_journal_beside_lagging_write_back_is_an_overload),
         BOTH_BACKENDS(queued_appends_return_to_the_journal_after_an_overload),
         BOTH_BACKENDS(small_appends_pass_what_the_journal_would_carry),
         BOTH_BACKENDS(small_appends_find_room_beside_large_ones),

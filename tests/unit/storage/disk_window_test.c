@@ -11,6 +11,7 @@ struct stream {
     struct disk_step step;
     struct disk *disk;
     uint64_t ends_ns; /* 0: the step waits */
+    uint64_t took_ns;
 };
 
 struct disk {
@@ -19,6 +20,7 @@ struct disk {
     uint64_t rate, latency_ns;
     uint64_t noise_ns; /* one step in four is delayed by up to this time, whatever the load */
     bool is_idle;
+    uint64_t loop_ns; /* a busy loop learns so much later of each step that had to queue */
     uint64_t now_ns, busy_until_ns, random;
 };
 
@@ -35,7 +37,9 @@ static void begin_step(struct disk_step *step)
     d->random = d->random * 6364136223846793005u + 1442695040888963407u;
     uint64_t noise_ns = d->random >> 62 == 0 ? (d->random >> 16) % (d->noise_ns + 1) : 0;
     d->busy_until_ns = max_u64(d->busy_until_ns, d->now_ns) + step->len * NS_PER_S / d->rate;
-    stream->ends_ns = d->busy_until_ns + d->latency_ns + noise_ns;
+    stream->took_ns = d->busy_until_ns + d->latency_ns + noise_ns - d->now_ns;
+    bool is_alone = disk_window_in_flight(&d->window) == step->len;
+    stream->ends_ns = d->now_ns + stream->took_ns + (is_alone ? 0 : d->loop_ns);
 }
 
 static void add_step(struct stream *stream)
@@ -79,7 +83,7 @@ static struct outcome run(struct disk *d, uint64_t ms)
         struct stream *stream = next_to_end(d);
         d->now_ns = stream->ends_ns;
         o.rate[stream->step.io] += stream->step.len;
-        disk_window_end(&d->window, &stream->step, d->now_ns);
+        disk_window_end(&d->window, &stream->step, stream->took_ns, d->now_ns);
         add_step(stream);
     } while (d->now_ns < began_ns + ms * NS_PER_MS);
     for (enum io_class io = 0; io < IO_CLASSES; io++) {
@@ -224,9 +228,19 @@ static void a_hanging_read_does_not_stop_writes(void **state)
     for (d.now_ns = WINDOW_HANG_NS; d.now_ns < NS_PER_S; d.now_ns = writer->ends_ns) {
         disk_window_pump(&d.window, false, d.now_ns);
         assert_true(writer->ends_ns > d.now_ns);
-        disk_window_end(&d.window, &writer->step, writer->ends_ns);
+        disk_window_end(&d.window, &writer->step, 0, writer->ends_ns);
         disk_window_add(&d.window, &writer->step, false);
     }
+}
+
+static void a_busy_loop_is_no_slow_disk(void **state)
+{
+    struct disk d;
+    (void)state;
+    open_disk(&d, 1000, 0, 16);
+    d.loop_ns = 5 * NS_PER_MS;
+    run(&d, 2000);
+    assert_true(run(&d, 1000).window >= d.rate * d.latency_ns / NS_PER_S);
 }
 
 int main(void)
@@ -234,6 +248,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_rule_fits_slow_and_fast_disks),
         cmocka_unit_test(a_hanging_read_does_not_stop_writes),
+        cmocka_unit_test(a_busy_loop_is_no_slow_disk),
         cmocka_unit_test(a_pause_has_no_lasting_effect),
         cmocka_unit_test(the_window_follows_a_volume_that_loses_its_burst_credits),
         cmocka_unit_test(delays_that_it_does_not_cause_leave_the_window_open),

@@ -113,14 +113,13 @@ static void a_read_goes_on_from_segments_into_the_tail(void **state)
 }
 
 static bool all_is_cached;
-static int miss_result = -EAGAIN;
 
 __typeof__(page_cache_copy) __wrap_page_cache_copy;
 
 int64_t __wrap_page_cache_copy(struct file *file, void *to, size_t len, uint64_t at)
 {
     check(gettid() != getpid()); /* the real call can block the loop */
-    return all_is_cached ? file_read_at(file, to, len, at) : miss_result;
+    return all_is_cached ? file_read_at(file, to, len, at) : -EAGAIN;
 }
 
 /* Others make small writes, and the window is as small as can be. */
@@ -203,56 +202,6 @@ static void reads_from_the_page_cache_pass_the_window(void **state)
     all_is_cached = false;
     assert_true(read.next > RECORDS); /* the window would have shortened it to one batch */
     chain_release(&read.batches);
-    fixture_close(fx);
-}
-
-static uint64_t disk_bytes;
-
-__typeof__(disk_read) __real_disk_read, __wrap_disk_read;
-
-void __wrap_disk_read(struct loop *loop, struct disk_request *req, struct file *file, void *to,
-                      size_t len, uint64_t at, disk_done *done)
-{
-    disk_bytes += len;
-    __real_disk_read(loop, req, file, to, len, at, done);
-}
-
-static bool reads_have_ended(struct fixture *fx)
-{
-    return fx->store->reads == 0;
-}
-
-/* Returns the bytes that the disk delivers for a read that continues the previous read. */
-static uint64_t continue_reading(struct fixture *fx, struct log_read *read)
-{
-    disk_bytes = 0;
-    read->offset = read->next;
-    assert_int_equal(log_read(fx->log, read), -EINPROGRESS);
-    fixture_run_done(fx);
-    fixture_run(fx, reads_have_ended);
-    chain_release(&read->batches);
-    return disk_bytes;
-}
-
-static void only_an_idle_store_reads_ahead(void **state)
-{
-    struct fixture *fx = *state;
-    struct log_read read = {
-        .below = INT64_MAX, .max_bytes = KIB(16), .done = read_ended, .arg = fx
-    };
-    fixture_open(fx);
-    for (uint64_t id = 0; id < 30; id++) {
-        assert_int_equal(fixture_append(fx, fx->log, id, 1, KIB(3)), 0);
-        fixture_run_durable(fx, fx->log);
-    }
-    restart(fx);
-    continue_reading(fx, &read);
-    assert_true(continue_reading(fx, &read) > 2 * read.max_bytes);
-    miss_result = -ENOTSUP;
-    assert_in_range(continue_reading(fx, &read), 1, read.max_bytes);
-    miss_result = -EAGAIN;
-    fx->store->governor.small.last_ns = UINT64_MAX / 2;
-    assert_in_range(continue_reading(fx, &read), 1, read.max_bytes);
     fixture_close(fx);
 }
 
@@ -561,7 +510,6 @@ int main(void)
         BOTH_BACKENDS(reads_take_turns_beside_small_writes),
         BOTH_BACKENDS(reads_from_the_page_cache_pass_the_window),
         BOTH_BACKENDS(a_short_result_is_copied_if_it_is_old_or_readers_hold_much_memory),
-        BOTH_BACKENDS(only_an_idle_store_reads_ahead),
         BOTH_BACKENDS(reads_outside_the_log_are_refused),
         BOTH_BACKENDS(a_batch_larger_than_a_read_is_read_as_a_whole),
         BOTH_BACKENDS(a_cancelled_read_is_not_reported),

@@ -176,7 +176,7 @@ static void spare_buffers_stay_within_their_share(void **state)
 {
     struct fixture *fx = *state;
     struct blob *buffers[8];
-    fx->config.memory_bytes = MIB(16);
+    fx->config.memory_bytes = MIB(32);
     fixture_open(fx);
     for (size_t i = 0; i < countof(buffers); i++) {
         buffers[i] = recycler_get(fx->store->recycler, MIB(1));

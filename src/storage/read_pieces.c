@@ -1,0 +1,296 @@
+/* Pieces of segments that are read ahead. A piece begins at a block, and belongs to one state of
+ * its segment's file: after a truncation of the log, no reader finds the piece, and it expires. */
+#include "internal.h"
+
+#include <chronik/base/budget.h>
+
+enum {
+    PIECE_SHORT = 256 * 1024, /* for readers that want no more than this at a time */
+    PIECE_LONG = 1024 * 1024,
+    READS_AHEAD = 3, /* while memory is plentiful; else one */
+};
+
+#define PIECE_IDLE_NS (2 * PIECES_PAUSE_NS)
+#define SHARED_NS     (60 * NS_PER_S)
+
+struct piece {
+    struct list link; /* in pieces.all */
+    struct store *store;
+    struct segment *segment; /* a reference; its file is held open until the piece has arrived */
+    uint32_t n_truncations;  /* of the log */
+    uint64_t at, len;
+    uint64_t size; /* of the buffer */
+    uint64_t got;
+    uint64_t used_ns;
+    struct blob *blob; /* NULL before the first step */
+    enum { PIECE_READING, PIECE_ARRIVED, PIECE_SPENT } state;
+    bool past_cache;
+    struct list waits; /* of struct pieces_wait */
+    struct disk_step step;
+    struct disk_request req;
+};
+
+/* ---- memory -----------------------------------------------------------------------------------*/
+
+static void piece_free(struct piece *piece)
+{
+    struct pieces *pieces = &piece->store->pieces;
+    check(piece->state != PIECE_READING && list_empty(&piece->waits));
+    check(pieces->bytes >= piece->size);
+    pieces->bytes -= piece->size;
+    list_remove(&piece->link);
+    blob_unref(piece->blob);
+    segment_unref(piece->segment);
+    free(piece);
+}
+
+/* A spent piece counts until the last response has released its buffer. */
+static void pieces_sweep(struct store *store)
+{
+    uint64_t now_ns = loop_now_ns(store->loop);
+    list_each (link, &store->pieces.all) {
+        struct piece *piece = container_of(link, struct piece, link);
+        if (piece->state == PIECE_ARRIVED && now_ns >= piece->used_ns + PIECE_IDLE_NS) {
+            piece->state = PIECE_SPENT;
+        }
+        if (piece->state == PIECE_SPENT && piece->blob->refs == 1) {
+            piece_free(piece);
+        }
+    }
+}
+
+static void pieces_expire(struct timer *timer)
+{
+    struct store *store = container_of(timer, struct store, pieces.expiry);
+    pieces_sweep(store);
+    if (!list_empty(&store->pieces.all)) {
+        timer_set_in(timer, PIECES_PAUSE_NS);
+    }
+}
+
+void pieces_init(struct store *store)
+{
+    list_init(&store->pieces.all);
+    store->pieces.bytes_max = budget_bytes(store->config.memory_bytes, BUDGET_PIECES);
+    timer_init(&store->pieces.expiry, store->loop, pieces_expire);
+}
+
+void pieces_release(struct store *store)
+{
+    timer_cancel(&store->pieces.expiry);
+    list_each (link, &store->pieces.all) {
+        piece_free(container_of(link, struct piece, link));
+    }
+    check(store->pieces.bytes == 0);
+}
+
+/* ---- reading ----------------------------------------------------------------------------------*/
+
+static void piece_queue_step(struct piece *piece)
+{
+    piece->step.len = round_up(piece->len, FILE_BLOCK) - piece->got;
+    disk_window_add(&piece->store->governor.window, &piece->step, piece->got > 0);
+    store_pump_disk(piece->store);
+}
+
+static void piece_end(struct piece *piece)
+{
+    struct store *store = piece->store;
+    check(piece->state == PIECE_READING);
+    piece->state = piece->got >= piece->len ? PIECE_ARRIVED : PIECE_SPENT;
+    piece->used_ns = loop_now_ns(store->loop);
+    /* Each attempt on a bad sector can take seconds. */
+    piece->segment->has_no_pieces |= piece->state == PIECE_SPENT;
+    files_put(&store->files, piece->segment);
+    for (struct list *link; (link = list_pop_front(&piece->waits)) != NULL;) {
+        loop_defer(store->loop, LOOP_NEXT, &container_of(link, struct pieces_wait, link)->ready);
+    }
+    store->reads--;
+    store_defer_work(store);
+}
+
+static uint64_t piece_step_len(const struct piece *piece)
+{
+    return piece->step.len - piece->step.len % FILE_BLOCK;
+}
+
+static void piece_step_ended(struct disk_request *req, int64_t result)
+{
+    struct piece *piece = container_of(req, struct piece, req);
+    bool is_whole = result == (int64_t)piece_step_len(piece);
+    store_end_step(piece->store, &piece->step, req);
+    piece->got += (uint64_t)max_i64(result, 0);
+    if (is_whole && piece->got < piece->len) {
+        piece_queue_step(piece);
+    } else {
+        store_pump_disk(piece->store);
+        piece_end(piece);
+    }
+}
+
+static void piece_begin_step(struct disk_step *step)
+{
+    struct piece *piece = container_of(step, struct piece, step);
+    struct store *store = piece->store;
+    if (piece->blob == NULL) {
+        piece->blob = recycler_get(store->recycler, piece->size);
+    }
+    check(piece->got + piece_step_len(piece) <= piece->blob->len);
+    (piece->past_cache ? disk_read_past_cache : disk_read)(
+        store->loop, &piece->req, files_of(piece->segment), piece->blob->data + piece->got,
+        piece_step_len(piece), piece->at + piece->got, piece_step_ended);
+}
+
+/* Begins to read the piece that has this position. Returns NULL if the memory is used up. */
+static struct piece *piece_new(const struct pieces_range *range, uint64_t position)
+{
+    struct store *store = range->log->store;
+    struct pieces *pieces = &store->pieces;
+    uint64_t at = position - position % FILE_BLOCK, now_ns = loop_now_ns(store->loop);
+    uint64_t len =
+        min_u64(range->len > PIECE_SHORT ? PIECE_LONG : PIECE_SHORT, range->segment->written - at);
+    check(position < range->segment->written);
+    if (pieces->bytes + recycler_size(len) > pieces->bytes_max) {
+        return NULL;
+    }
+    struct piece *piece = mem_alloc(sizeof *piece);
+    *piece = (struct piece){
+        .store = store,
+        .segment = segment_ref(range->segment),
+        .n_truncations = range->log->n_truncations,
+        .at = at,
+        .len = len,
+        .size = recycler_size(len),
+        .past_cache = now_ns >= range->log->history.shared_until_ns,
+        .step = { .io = IO_SEGMENT_READS, .least = FILE_BLOCK, .begin = piece_begin_step },
+    };
+    list_init(&piece->waits);
+    list_push_back(&pieces->all, &piece->link);
+    pieces->bytes += piece->size;
+    if (!timer_is_set(&pieces->expiry)) {
+        timer_set_in(&pieces->expiry, PIECES_PAUSE_NS);
+    }
+    check(files_get(&store->files, piece->segment, NULL, 0, NULL) == 0); /* the reader holds it */
+    store->reads++;
+    piece_queue_step(piece);
+    return piece;
+}
+
+/* ---- readers ----------------------------------------------------------------------------------*/
+
+void pieces_note_miss(struct log *log, int64_t offset)
+{
+    struct pieces_history *history = &log->history;
+    uint64_t now_ns = loop_now_ns(log->store->loop);
+    if (now_ns < history->expires_ns && offset >= history->from && offset < history->to) {
+        history->shared_until_ns = now_ns + SHARED_NS;
+    }
+}
+
+void pieces_note_use(struct log *log, int64_t from, int64_t to)
+{
+    struct pieces_history *history = &log->history;
+    uint64_t now_ns = loop_now_ns(log->store->loop);
+    if (now_ns >= history->shared_until_ns) {
+        bool is_new = now_ns >= history->expires_ns;
+        history->from = is_new ? from : min_i64(history->from, from);
+        history->to = is_new ? to : max_i64(history->to, to);
+        history->expires_ns = now_ns + SHARED_NS;
+    }
+}
+
+static struct piece *piece_at(const struct pieces_range *range, uint64_t position)
+{
+    list_each (link, &range->log->store->pieces.all) {
+        struct piece *piece = container_of(link, struct piece, link);
+        if (piece->segment == range->segment && position - piece->at < piece->len &&
+            piece->state != PIECE_SPENT && piece->n_truncations == range->log->n_truncations) {
+            return piece;
+        }
+    }
+    return NULL;
+}
+
+/* Frees the run of pieces that ends at `at`. */
+static void pieces_pass(const struct pieces_range *range, uint64_t at)
+{
+    for (struct piece *piece;
+         at > 0 && (piece = piece_at(range, at - 1)) != NULL && piece->at + piece->len <= at;
+         at = piece->at) {
+        piece->state = piece->state == PIECE_ARRIVED ? PIECE_SPENT : piece->state;
+    }
+    pieces_sweep(range->log->store);
+}
+
+bool pieces_want(const struct pieces_range *range, bool may_begin)
+{
+    struct store *store = range->log->store;
+    struct piece *piece = piece_at(range, range->at);
+    if (range->segment->has_no_pieces || (piece == NULL && !may_begin)) {
+        return false;
+    }
+    pieces_pass(range, piece != NULL ? piece->at : range->at);
+    piece = piece_at(range, range->at);
+    if (piece == NULL && (piece = piece_new(range, range->at)) == NULL) {
+        return false;
+    }
+    bool is_plentiful = store->pieces.bytes < store->pieces.bytes_max / 4;
+    uint64_t len = range->len * (1 + (is_plentiful ? READS_AHEAD : 1));
+    uint64_t end = min_u64(range->at + len, range->segment->written);
+    while (piece != NULL) {
+        uint64_t next = piece->at + piece->len;
+        piece->used_ns = loop_now_ns(store->loop);
+        if (next >= end) {
+            break;
+        }
+        piece = piece_at(range, next);
+        piece = piece != NULL ? piece : piece_new(range, next);
+    }
+    return true;
+}
+
+bool pieces_await(const struct pieces_range *range, struct pieces_wait *wait)
+{
+    const uint64_t end = range->at + range->len;
+    struct piece *piece;
+    for (uint64_t at = range->at; at < end && (piece = piece_at(range, at)) != NULL;
+         at = piece->at + piece->len) {
+        if (piece->state == PIECE_READING) {
+            list_push_back(&piece->waits, &wait->link);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the bytes of a piece that has arrived, from that position on; or no bytes. */
+static struct bytes piece_bytes(const struct piece *piece, uint64_t position, uint64_t most)
+{
+    if (piece == NULL || piece->state != PIECE_ARRIVED) {
+        return (struct bytes){ 0 };
+    }
+    uint64_t skip = position - piece->at;
+    return bytes_of(piece->blob->data + skip, min_u64(piece->len - skip, most));
+}
+
+struct blob *pieces_get(const struct pieces_range *range, uint64_t least, struct bytes *ret_bytes)
+{
+    check(least > 0 && least <= range->len);
+    struct piece *first = piece_at(range, range->at);
+    *ret_bytes = piece_bytes(first, range->at, range->len);
+    if (ret_bytes->len >= least) {
+        return blob_ref(first->blob);
+    }
+    struct blob *copy = recycler_get(range->log->store->recycler, least);
+    for (uint64_t n = 0; n < least;) {
+        struct bytes part = piece_bytes(piece_at(range, range->at + n), range->at + n, least - n);
+        if (part.len == 0) {
+            blob_unref(copy);
+            return NULL;
+        }
+        memcpy(copy->data + n, part.data, part.len);
+        n += part.len;
+    }
+    *ret_bytes = bytes_of(copy->data, least);
+    return copy;
+}
