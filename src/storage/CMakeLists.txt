@@ -115,6 +115,7 @@ chronik_layer(storage
 # Only these files may use wide vectors: hash_wide() calls them if the processor has such vectors.
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   target_sources(chronik_storage PRIVATE journal/hash_avx2.c journal/hash_avx512.c)
-  set_source_files_properties(journal/hash_avx2.c PROPERTIES COMPILE_OPTIONS "-mavx2;-fno-lto")
-  set_source_files_properties(journal/hash_avx512.c PROPERTIES COMPILE_OPTIONS "-mavx512f;-fno-lto")
+  set(flags -DXXH_INLINE_ALL -fno-lto)
+  set_source_files_properties(journal/hash_avx2.c PROPERTIES COMPILE_OPTIONS "-mavx2;${flags}")
+  set_source_files_properties(journal/hash_avx512.c PROPERTIES COMPILE_OPTIONS "-mavx512f;${flags}")
 endif()

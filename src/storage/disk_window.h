@@ -10,8 +10,9 @@
  * that it has limited a step.
  *
  * The thread that makes a transfer times it, so a busy loop does not look like a slow disk. Any
- * other delay that the window does not cause, such as another program's I/O, is as likely to hit either step, so it cannot close the window. Nothing but the window's size outlasts
- * a trial, and a trial changes that size by at most a half.
+ * other delay that the window does not cause, such as another program's I/O, is as likely to hit
+ * either step, so it cannot close the window. Nothing but the window's size outlasts a trial, and a
+ * trial changes that size by at most a half.
  *
  * A read of a bad sector can take many seconds. If no read has ended for WINDOW_HANG_NS, there are
  * no trials, and writes have the whole window to themselves.

@@ -60,8 +60,8 @@ void pieces_note_miss(struct log *log, int64_t offset);
 /* Call when pieces have delivered the offsets from `from` up to `to`. */
 void pieces_note_use(struct log *log, int64_t from, int64_t to);
 
-/* Reads the pieces for the range and some more, and frees the pieces before the range. Returns false
- * if no piece has the range's first byte; `may_begin` allows a new piece for that byte. */
+/* Reads the pieces for the range and some more, and frees the pieces before the range. Returns
+ * false if no piece has the range's first byte; `may_begin` allows a new piece for that byte. */
 bool pieces_want(const struct pieces_range *range, bool may_begin);
 
 /* Returns true if a piece of the range is still being read. `wait->ready` follows its end. */

@@ -1,7 +1,6 @@
-/* XXH3 for processors with AVX2. CMakeLists.txt gives this file the compiler's flag for AVX2. */
+/* XXH3 for processors with AVX2. CMakeLists.txt has the compiler's flags for this file. */
 #include "hash_wide.h"
 
-#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 uint64_t hash_avx2(const void *data, size_t len)

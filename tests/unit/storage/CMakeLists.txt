@@ -15,8 +15,8 @@ chronik_test(storage/sync_batch_test USES chronik_storage)
 add_library(storage_fixture STATIC dump_fixture.c store_fixture.c)
 target_link_libraries(storage_fixture PUBLIC chronik_storage test_cases)
 foreach(test adopt append base clean depth truncate discard dump find journal model direct_write
-        read read_pieces numbers prepend reclaim remote removal retain scrub snapshots space store strays
-        txns write_back)
+        read read_pieces numbers prepend reclaim remote removal retain scrub snapshots space store
+        strays txns write_back)
   chronik_test(storage/${test}_test USES storage_fixture)
 endforeach()
 target_link_options(storage-depth_test PRIVATE
