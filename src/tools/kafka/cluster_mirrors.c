@@ -73,7 +73,9 @@ static void mirrors_read_source(struct shell *source, const char *file, int64_t 
         shell_fail(source, CTL_MISCONFIGURED, "%s lacks the source's bootstrap.servers.", file);
         return;
     }
-    const struct cluster_choice choice = { .file = file, .content = summary.content };
+    const struct cluster_choice choice = { .file = file,
+                                           .content = summary.content,
+                                           .is_foreign = true };
     const struct metadata_response *cluster =
         shell_connect(source, &choice, timeout_ms) ? admin_cluster_id(source->admin) : NULL;
     if (cluster == NULL) {

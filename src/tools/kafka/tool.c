@@ -3,6 +3,7 @@
 #include "tool.h"
 
 #include "json.h"
+#include "tools/shell/profile_names.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -441,6 +442,27 @@ const char *kafka_command(struct kafka *k, const char *choices)
 
 /* ---- running a command ------------------------------------------------------------------------*/
 
+/* Kafka's tools also take TLS and logins from their options for the client's properties. */
+static void kafka_warn_of_properties(struct kafka *k)
+{
+    static const char *const OPTIONS[] = { "command-property", "consumer-property",
+                                           "producer-property", "producer-props" };
+    for (size_t i = 0; i < k->n_given + k->n_words; i++) {
+        bool is_word = i >= k->n_given, is_property = is_word;
+        for (size_t o = 0; o < countof(OPTIONS) && !is_word; o++) {
+            is_property |= strcmp(k->given[i].option->name, OPTIONS[o]) == 0;
+        }
+        struct text value = text_of(is_word ? k->words[i - k->n_given] : k->given[i].value);
+        struct text name = is_property ? text_cut(&value, '=') : TEXT_NULL;
+        if (value.len > 0 && profile_is_for_connections(name) && !text_is(value, "PLAINTEXT")) {
+            shell_note(&k->shell,
+                       "warning: %.*s is ignored on the command line. Put it into the file of "
+                       "--command-config.",
+                       TEXT_ARG(name));
+        }
+    }
+}
+
 bool kafka_connect_to(struct kafka *k, const char *brokers, const char *config)
 {
     const struct cluster_choice cluster = {
@@ -450,6 +472,7 @@ bool kafka_connect_to(struct kafka *k, const char *brokers, const char *config)
     k->shell.offers_timeout =
         kafka_match(k, text_of("timeout")) != NULL && !k->tool->has_own_timeout;
     int64_t timeout_ms = k->shell.offers_timeout ? kafka_number(k, "timeout", 0) : 0;
+    kafka_warn_of_properties(k);
     k->admin.change_timeout_ms = KAFKA_TIMEOUT_MS;
     return shell_connect(&k->shell, &cluster, timeout_ms > 0 ? timeout_ms : KAFKA_TIMEOUT_MS);
 }

@@ -4,8 +4,10 @@ chronik_layer(shell
     profile.c
     profile_brokers.c
     profile_kerberos.c
+    profile_names.c
     profile_oauth.c
     profile_proxy.c
+    profile_tls.c
     shell.c
     time_arg.c
     units.c

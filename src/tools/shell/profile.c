@@ -4,9 +4,11 @@
  * to another cluster.
  *
  * The file is that of any Kafka client, with Java's names or librdkafka's. A byte-order mark,
- * UTF-16, CRLF and names in capitals are accepted. Producer and consumer settings are ignored. */
+ * UTF-16, CRLF and names in capitals are accepted. Producer and consumer settings are ignored,
+ * and profile_names.c warns of other settings without an effect. */
 #include "profile.h"
 
+#include "profile_names.h"
 #include "units.h"
 
 #include <chronik/base/encoding.h>
@@ -37,17 +39,6 @@ static bool profile_is(struct text name, const char *wanted)
     return name.len == strlen(wanted) && strncasecmp(name.data, wanted, name.len) == 0;
 }
 
-/* As it is written; null: it is not there. */
-static struct text profile_written(struct shell *shell, struct text content, const char *name)
-{
-    struct properties properties = { .rest = content };
-    struct text key, value, found = TEXT_NULL;
-    while (properties_next(&properties, &shell->line, &key, &value)) {
-        found = profile_is(text_visible(key), name) ? text_visible(value) : found;
-    }
-    return found;
-}
-
 struct profile_source {
     struct shell *shell;
     struct text content; /* of the file */
@@ -62,7 +53,7 @@ static const char *profile_environment(void *arg, const char *name)
 static const char *profile_provider(void *arg, const char *name)
 {
     struct profile_source *source = arg;
-    struct text value = profile_written(source->shell, source->content, name);
+    struct text value = profile_entry(source->shell, source->content, name).value;
     return value.data != NULL ? arena_printf(&source->shell->line, "%.*s", TEXT_ARG(value)).data
                               : NULL;
 }
@@ -133,6 +124,11 @@ static void profile_take(struct shell *shell, struct text content, struct profil
             }
         }
     }
+    if (to->bootstrap.len == 0) {
+        struct text why; /* --bootstrap-server may make the list unnecessary */
+        struct text list = profile_lookup(shell, content, "metadata.broker.list", &why);
+        to->bootstrap = list.len > 0 ? list : to->bootstrap;
+    }
 }
 
 void profile_warn_of_line_break(struct shell *shell, const char *source, struct text password)
@@ -174,12 +170,19 @@ static struct text profile_find_login(struct shell *shell, struct profile *p,
     }
     to->user = p->user.len > 0 ? p->user : jaas_option(&jaas, "username");
     to->password = p->password.len > 0 ? p->password : jaas_option(&jaas, "password");
+    if (jaas_option(&jaas, "username").len > 0 &&
+        !text_equal(to->user, jaas_option(&jaas, "username"))) {
+        shell_note(
+            shell,
+            "%s: warning: the user in sasl.jaas.config is ignored, because sasl.username is set.",
+            shell->file);
+    }
     to->is_token = setting_is_true(jaas_option(&jaas, "tokenauth"));
     if (p->mechanism.data == NULL && text_is(jaas.module, "PlainLoginModule")) {
         p->mechanism = text_of("PLAIN");
     }
     bool names_kerberos = text_is(jaas.module, JAAS_KERBEROS) ||
-                          profile_written(shell, p->all, "sasl.kerberos.service.name").len > 0;
+                          profile_entry(shell, p->all, "sasl.kerberos.service.name").value.len > 0;
     if (p->mechanism.data == NULL && names_kerberos) {
         p->mechanism = text_of("GSSAPI"); /* the default of Kafka's clients */
     }
@@ -198,8 +201,8 @@ static struct text profile_find_login(struct shell *shell, struct profile *p,
     }
     profile_warn_of_line_break(shell, "sasl.password", p->password);
     if (to->user.len == 0 || to->password.len == 0) {
-        return text_of("user or password is missing: sasl.jaas.config=... username=\"NAME\" "
-                       "password=\"PASSWORD\";");
+        return text_of("user or password is missing: set sasl.username and sasl.password, or "
+                       "sasl.jaas.config=... username=\"NAME\" password=\"PASSWORD\";");
     }
     return TEXT_NULL;
 }
@@ -232,11 +235,22 @@ static struct text profile_check(struct shell *shell, struct profile *p, struct 
     if (why.data == NULL && shell->has_login && !shell->ignores_login) {
         why = profile_find_login(shell, p, to);
     }
-    struct tls_problem problem;
-    if (why.data == NULL && has_tls && (shell->tls = tls_client(p->tls, &problem)) == NULL) {
-        why = arena_printf(&shell->line, "%s: %s", tls_setting_name(problem.setting), problem.text);
-    }
-    return why;
+    return why.data == NULL && has_tls ? profile_open_tls(shell, p->tls) : why;
+}
+
+/* Returns the enum profile_feature bits that the file's settings may serve. */
+static unsigned profile_features(struct shell *shell, const struct client_login *login)
+{
+    /* The registry's client takes over the settings for TLS. */
+    bool has_tls =
+        shell->tls != NULL || profile_entry(shell, shell->settings, "schema.registry.url").line > 0;
+    bool has_keytab = profile_entry(shell, shell->settings, "sasl.kerberos.keytab").value.len > 0;
+    unsigned of_login = shell->ignores_login      ? ~(unsigned)PROFILE_TLS
+                        : login->oauth != NULL    ? PROFILE_OAUTH
+                        : login->kerberos == NULL ? PROFILE_PASSWORD
+                        : has_keytab              ? PROFILE_KERBEROS | PROFILE_KEYTAB
+                                                  : PROFILE_KERBEROS;
+    return (has_tls ? PROFILE_TLS : 0) | (shell->has_login ? PROFILE_SASL | of_login : 0);
 }
 
 static int profile_load_file(struct shell *shell, const char *path, struct text *ret_content)
@@ -263,13 +277,16 @@ static bool profile_load(struct shell *shell, const char *path, struct text cont
     }
     profile_take(shell, arena_text(&shell->line, content), &profile);
     shell->has_broken_reference = false;
+    shell->settings = profile.all;
+    shell->file = path;
     profile_warn_of_placeholders(shell, path, profile.all);
     struct text why = profile_check(shell, &profile, &to->login);
+    profile_warn_of_unused(shell, why.data == NULL ? profile_features(shell, &to->login) : ~0U);
     if (why.data != NULL && !shell->has_broken_reference) {
-        shell_fail(shell, CTL_MISCONFIGURED, "%s: %.*s", path, TEXT_ARG(why));
+        shell_fail(shell, CTL_MISCONFIGURED, "%s: %s", path,
+                   profile_respell(shell, arena_printf(&shell->line, "%.*s", TEXT_ARG(why)).data));
     }
     to->bootstrap = profile.bootstrap;
-    shell->settings = profile.all;
     shell->login = to->login;
     shell->admin->is_read_only = profile_is(profile.read_only, "true");
     shell->has_colour = shell->has_colour && !setting_is_false(profile.colour);
@@ -294,8 +311,8 @@ struct text profile_setting_in(struct shell *shell, struct text content, const c
 struct text profile_lookup(struct shell *shell, struct text content, const char *name,
                            struct text *why)
 {
-    struct text value =
-        profile_resolve(shell, content, text_of(name), profile_written(shell, content, name), why);
+    struct text value = profile_resolve(shell, content, text_of(name),
+                                        profile_entry(shell, content, name).value, why);
     /* A keystore is tried both with and without the line break. */
     if (profile_is_password(text_of(name)) && strstr(name, "ssl.") == NULL) {
         profile_warn_of_line_break(shell, name, value);
@@ -422,7 +439,9 @@ bool profile_summarize_default(struct shell *shell, struct profile_summary *ret_
         (path != NULL && !profile_summarize(shell, path, &summary))) {
         return false;
     }
-    if (variable != NULL && (path == NULL || summary.bootstrap.len == 0)) {
+    struct text why;
+    if (variable != NULL &&
+        profile_lookup(shell, summary.content, "bootstrap.servers", &why).len == 0) {
         summary.bootstrap = text_of(variable);
     }
     *ret_summary = summary;
@@ -433,7 +452,7 @@ bool profile_read(struct shell *shell, const struct cluster_choice *choice,
                   struct client_options *to)
 {
     const char *given = choice->brokers, *path;
-    const char *variable = profile_variable(shell, "CHRONIK_BROKERS");
+    const char *variable = choice->is_foreign ? NULL : profile_variable(shell, "CHRONIK_BROKERS");
     to->bootstrap = text_of(variable != NULL ? variable : PROFILE_BOOTSTRAP);
     shell->protocol = text_of("PLAINTEXT");
     shell->origin = variable != NULL ? "$CHRONIK_BROKERS" : "the default";
@@ -441,10 +460,19 @@ bool profile_read(struct shell *shell, const struct cluster_choice *choice,
         (path != NULL && !profile_load(shell, path, choice->content, to))) {
         return false;
     }
+    struct text why = TEXT_NULL;
+    bool names_servers = profile_lookup(shell, shell->settings, "bootstrap.servers", &why).len > 0;
     if (given != NULL) {
         to->bootstrap = text_of(given);
         shell->origin = "--bootstrap-server";
-    } else if (to->bootstrap.len == 0 && variable != NULL) {
+    } else if (variable != NULL && (path == NULL || !names_servers)) {
+        /* Earlier releases ignored metadata.broker.list, and a command must not change clusters. */
+        if (to->bootstrap.len > 0 && !text_is(to->bootstrap, variable)) {
+            shell_note(
+                shell,
+                "%s: warning: metadata.broker.list is ignored, because $CHRONIK_BROKERS is set.",
+                path);
+        }
         to->bootstrap = text_of(variable);
     } else if (to->bootstrap.len == 0) {
         shell_fail(
@@ -454,9 +482,10 @@ bool profile_read(struct shell *shell, const struct cluster_choice *choice,
             path);
         return false;
     } else if (path != NULL) {
-        shell->origin = arena_printf(&shell->line, "bootstrap.servers in %s", path).data;
+        shell->origin = arena_printf(&shell->line, "%s in %s",
+                                     profile_respell(shell, "bootstrap.servers"), path)
+                            .data;
     }
-    shell->file = path;
     shell->bootstrap = to->bootstrap;
     return true;
 }

@@ -69,6 +69,10 @@ void profile_brokers_save(struct shell *shell, const char *name,
                           const struct metadata_response *metadata);
 void profile_brokers_forget(struct shell *shell, const char *name);
 
+/* Sets `shell->tls` and `shell->trust` from the values and from librdkafka's further settings in
+ * `shell->settings`. Returns null, or the fault. */
+struct text profile_open_tls(struct shell *shell, struct text values[TLS_SETTINGS]);
+
 /* Fills in a GSSAPI login from a file's content and its parsed sasl.jaas.config. Returns null, or
  * the fault. */
 struct text profile_open_kerberos(struct shell *shell, struct text content, struct jaas jaas,

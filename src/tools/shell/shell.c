@@ -2,6 +2,7 @@
 #include "shell.h"
 
 #include "profile.h"
+#include "profile_names.h"
 #include "tools/shell/schemas/decoder.h"
 #include "units.h"
 
@@ -16,6 +17,9 @@ enum {
     SHELL_INTERRUPT_MS = 1500, /* to clean up after Ctrl-C */
     SHELL_STALL_REPEAT_MS = 10000,
 };
+
+/* The end of a broker's refusal of a setting with a unit. chronikctl converts valid units. */
+#define SHELL_NO_UNIT ", as a plain number without a unit"
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 
@@ -40,6 +44,9 @@ static void shell_report(struct shell *shell, void (*say)(struct shell *shell, c
     if (!shell->is_quiet && vasprintf(&text, fmt, args) >= 0) {
         if (is_one_line) {
             text_hide_controls(text, strlen(text), "");
+        }
+        for (char *at; shell->has_listed_units && (at = strstr(text, SHELL_NO_UNIT)) != NULL;) {
+            memmove(at, at + strlen(SHELL_NO_UNIT), strlen(at) - strlen(SHELL_NO_UNIT) + 1);
         }
         say(shell, text);
         free(text);
@@ -159,7 +166,7 @@ static void shell_fail_unreachable(struct shell *shell)
     for (size_t i = 0; (node = client_node_at(shell->admin->client, i)) != NULL; i++) {
         has_server |= node->has_answered && node->error == 0;
         if (node->error != 0) {
-            has_failed_server |= node->is_bootstrap;
+            has_failed_server |= node->is_bootstrap && node->problem == NULL;
             is_silent |= node->error == -ETIMEDOUT;
             all_refuse &= node->error == -ECONNREFUSED;
             buf_printf(&text, "\n  ");
@@ -172,17 +179,34 @@ static void shell_fail_unreachable(struct shell *shell)
     }
     if (advises && is_silent && shell->offers_timeout) {
         buf_printf(&text, "\nA request may take %s; --timeout waits longer",
-                   units_time(shell->timeout_ms, &shell->line));
+                   units_time(shell->timeout_ms, &shell->admin->arena));
     } else if (advises && all_refuse && !has_server) {
         buf_printf(&text, "\nStart one (systemctl start chronikd), or name another: "
                           "--bootstrap-server HOST:PORT");
     }
     buf_put(&text, known.data, known.len);
-    shell_fail(shell, CTL_UNREACHABLE, "%s%.*s",
+    buf_put_u8(&text, '\0');
+    shell_fail(shell, CTL_UNREACHABLE, "%s%s",
                has_server ? "a node that is needed cannot be reached" : "no broker can be reached",
-               (int)text.len, (char *)text.data);
+               profile_respell(shell, (char *)text.data));
     buf_release(&known);
     buf_release(&text);
+}
+
+static void shell_fail_login(struct shell *shell, const struct client_call *call)
+{
+    /* A value with escapes is a copy, and any other value is a part of the file. */
+    struct text password = profile_entry(shell, shell->settings, "sasl.password").value;
+    bool has_escapes =
+        password.len > 0 &&
+        (uintptr_t)password.data - (uintptr_t)shell->settings.data > shell->settings.len;
+    shell_fail(shell, CTL_DENIED, "%s: check %s%s in %s%s", client_call_error_text(call),
+               call->error == -EACCES ? "user, password and " : "",
+               profile_respell(shell, "sasl.mechanism"),
+               shell->file != NULL ? shell->file : "the file of --command-config",
+               has_escapes ? ". A backslash in sasl.password begins an escape, unlike in kcat: "
+                             "double the backslash, or use ${env:NAME}"
+                           : "");
 }
 
 static void shell_fail_call(struct shell *shell, const struct client_call *call)
@@ -205,10 +229,7 @@ static void shell_fail_call(struct shell *shell, const struct client_call *call)
         shell_fail(shell, CTL_FAILED, "node %d: %s; chronikctl status says more", call->node,
                    client_call_error_text(call));
     } else if (call->error == -EACCES || call->error == -EOPNOTSUPP) {
-        shell_fail(shell, CTL_DENIED, "%s: check %ssasl.mechanism in %s",
-                   client_call_error_text(call),
-                   call->error == -EACCES ? "user, password and " : "",
-                   shell->file != NULL ? shell->file : "the file of --command-config");
+        shell_fail_login(shell, call);
     } else if (call->error == -EPROTONOSUPPORT || call->error == -EMSGSIZE ||
                call->error == -ENODATA) {
         shell_fail(shell, CTL_FAILED, "the request failed: %s", client_error_text(call->error));

@@ -77,8 +77,9 @@ struct shell {
     bool reported_unreachable; /* "no broker can be reached" was printed */
     bool is_unsupported;       /* the command has failed because the cluster lacks a feature */
     bool has_printed;
-    bool is_visitor;    /* of a shared console: nothing of this machine may be used */
-    bool ignores_login; /* the credentials in the profile are not read */
+    bool has_listed_units; /* so a broker's demand for a plain number is not printed */
+    bool is_visitor;       /* of a shared console: nothing of this machine may be used */
+    bool ignores_login;    /* the credentials in the profile are not read */
     struct shell_interrupt interrupt;
     struct shell_denial denial;
     unsigned timeout_ms;            /* of a request */
@@ -123,6 +124,7 @@ void shell_release(struct shell *shell);
 struct cluster_choice {
     const char *brokers, *file, *profile;
     struct text content; /* of the file if it was read before, since a pipe can be read only once */
+    bool is_foreign;     /* a mirror's source, which $CHRONIK_BROKERS does not name */
 };
 
 /* Reads the profile, and connects the admin library. Returns false after reporting a failure. */

@@ -12,10 +12,9 @@ static const struct {
       "`--bootstrap-server`, the file of `--command-config` or `--profile`, `$CHRONIK_BROKERS`, "
       "the profile in `$CHRONIK_PROFILE`, and the current profile. The default is "
       "`localhost:9092`. One reachable broker is sufficient. `--command-config` takes the "
-      "properties file of any Kafka client. With `security.protocol=SSL`, chronikctl uses the "
-      "file's `ssl.truststore` and `ssl.keystore` settings. With `SASL_PLAINTEXT` or `SASL_SSL`, "
-      "it authenticates with SCRAM, PLAIN, GSSAPI or OAUTHBEARER. A profile is a file of the same "
-      "format, "
+      "properties file of a Java client or of kcat, with TLS and a login by SCRAM, PLAIN, GSSAPI "
+      "or OAUTHBEARER. Each setting for addresses, TLS or logins that has no effect gets a "
+      "warning. Certificates are always verified. A profile is such a file, "
       "stored as `~/.config/chronikctl/NAME.properties`." },
     { "Remembered brokers",
       "Each use of a profile saves the cluster's id and brokers in `~/.cache/chronikctl`, or under "

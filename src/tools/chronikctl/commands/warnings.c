@@ -70,6 +70,7 @@ void warn_of_setting(struct ctl *ctl, struct text name, struct text value)
     const char *mistake = setting_mistake(name, value);
     int64_t n;
     if (mistake != NULL) {
+        ctl->shell.has_listed_units = true;
         ctl_note(ctl, "warning: %.*s=%.*s %s.", TEXT_ARG(name), TEXT_ARG(value), mistake);
     }
     if ((!is_time && !is_size) || !text_to_i64(value, &n)) {

@@ -3,6 +3,7 @@
 #include "mirror.h"
 
 #include "tools/shell/profile.h"
+#include "tools/shell/profile_names.h"
 #include "tools/shell/units.h"
 
 #include <errno.h>
@@ -47,8 +48,9 @@ static void source_fail_call(struct mirror_source *source, const struct client_c
     if (nodes.len == 0) {
         ctl_fail(source->ctl, CTL_FAILED, "the source: %s", client_error_text(call->error));
     } else {
-        ctl_fail(source->ctl, CTL_UNREACHABLE, "the source cannot be reached%.*s\nCheck %s",
-                 (int)nodes.len, (char *)nodes.data,
+        buf_put_u8(&nodes, '\0');
+        ctl_fail(source->ctl, CTL_UNREACHABLE, "the source cannot be reached%s\nCheck %s",
+                 profile_respell(&source->shell, (char *)nodes.data),
                  call->node >= 0 ? "that this broker runs, and its advertised.listeners"
                                  : "the address, and whether it needs a file with TLS settings or "
                                    "a login");
@@ -76,7 +78,9 @@ static bool source_connect(struct mirror_source *source, const char *file,
                            const struct describe_mirrors_response_mirror *mirror)
 {
     struct ctl *ctl = source->ctl;
-    struct cluster_choice choice = { .brokers = args_value(&ctl->args, FLAG_FROM), .file = file };
+    struct cluster_choice choice = { .brokers = args_value(&ctl->args, FLAG_FROM),
+                                     .file = file,
+                                     .is_foreign = true };
     struct profile_summary summary = { .bootstrap = TEXT_NULL };
     int64_t timeout_ms = SOURCE_TIMEOUT_MS;
     bool is_unreadable = file != NULL && !profile_summarize(&source->shell, file, &summary);

@@ -85,6 +85,7 @@ void declared_settings_parse(struct section *s, int8_t type, const struct json_n
         }
         const char *mistake = setting_mistake(name, node.text);
         if (mistake != NULL) {
+            s->ctl->shell.has_listed_units = true;
             ctl_note(s->ctl, "%s:%u: warning: %.*s=%.*s %s.", s->path, node.line, TEXT_ARG(name),
                      TEXT_ARG(node.text), mistake);
         }
