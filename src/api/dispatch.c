@@ -268,6 +268,12 @@ bool api_broker_changed(struct api *api, const struct image_broker *broker)
         warn_authorizer_differs(api, broker);
         reroute_remove_node(api, broker->id);
     }
+    if (api->ready && broker->id != api->node_id && b->serves == broker->fenced) {
+        diag_info(api->diag, DIAG_BROKER, "%s node=%d",
+                  has_left ? "a node is offline, and its leaderships move to in-sync replicas"
+                           : "a node is online",
+                  (int)broker->id);
+    }
     b->serves = !broker->fenced;
     return has_left && api->ready;
 }

@@ -240,6 +240,9 @@ int main(int argc, char **argv)
     int code = options_read(&options, &source);
     process_log_init(&log, options.log_json, DIAG_INFO);
     memcpy(log.diag.level, options.log_levels, sizeof log.diag.level);
+    if (options.action == OPTIONS_SERVE) {
+        diag_info(&log.diag, DIAG_BROKER, "starting release=%s", version_of_build);
+    }
     log_option_messages(&options, &log);
     if (code == 0 && options.action == OPTIONS_CHECK) {
         code = check_start(&options, &log);

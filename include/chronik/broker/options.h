@@ -220,6 +220,9 @@ static inline struct config_layers options_layers(const struct options *options)
     return (struct config_layers){ .file = &options->settings };
 }
 
+/* Returns where a setting was made: "server.properties:12", "KAFKA_NODE_ID", or "the default". */
+const char *options_origin(const struct options *o, const char *name);
+
 /* Appends all effective settings as a properties file, each with its origin, and without
  * secrets. */
 void options_print(const struct options *options, struct buf *out);

@@ -32,7 +32,7 @@ struct replica_status {
     bool known;             /* metadata has been applied since this process started */
     bool in_sync, eligible; /* this node's replica */
     bool adding;            /* a reassignment adds this replica */
-    bool moves;
+    bool moves, leads;
     bool failed; /* cleared by the next change of the metadata */
 };
 
@@ -40,6 +40,7 @@ struct replica_status {
 enum replica_event {
     REPLICA_ISR_SHRANK,
     REPLICA_ISR_GREW,
+    REPLICA_LEADS,
     REPLICA_MOVED,
     REPLICA_UNCLEAN,
     REPLICA_EVENTS
@@ -50,7 +51,8 @@ struct replica_stats {
     uint64_t n[REPLICA_CONDITIONS];
     uint64_t shrinks, expands, failed_updates; /* of in-sync sets, of partitions led here */
     uint64_t unclean, from_eligible;           /* elections that this node has won */
-    unsigned logged[REPLICA_EVENTS];           /* since `pause` was set */
+    /* Since `pause` was set. Internal topics count apart, so that the users' topics are named. */
+    unsigned logged[REPLICA_EVENTS], logged_internal[REPLICA_EVENTS];
     struct timer pause;
 };
 

@@ -7,6 +7,7 @@
 #include "broker/membership/discovery.h"
 #include "health_report.h"
 
+#include <chronik/base/version.h>
 #include <chronik/meta/bucket_record.h>
 #include <chronik/meta/history.h>
 #include <chronik/meta/site.h>
@@ -512,12 +513,13 @@ static void health_collect(struct buf *out, void *arg)
 
 void health_name_missing_voters(const struct broker *broker, struct buf *to)
 {
-    unsigned n_missing = 0;
+    unsigned n_missing = 0, n_refusing = 0;
     int32_t missing[META_VOTERS_MAX];
     for (unsigned i = 0; i < broker->membership.n_voters && n_missing < countof(missing); i++) {
         int32_t id = broker->membership.voters[i].id;
         if (id != broker->node_id && cluster_link(broker, id) == NULL) {
             missing[n_missing++] = id;
+            n_refusing += addresses_node_refuses(broker, id);
         }
     }
     unsigned n_present = broker->membership.n_voters - n_missing,
@@ -529,6 +531,11 @@ void health_name_missing_voters(const struct broker *broker, struct buf *to)
         return;
     }
     unsigned n_needed = majority - n_present;
+    if (n_refusing >= n_needed) {
+        buf_printf(to, ": enough voters run, but the links with them are refused");
+        addresses_blame(broker, PEER_ACCEPTED, to);
+        return;
+    }
     buf_printf(to, ": start ");
     if (n_needed > 1 && n_needed < n_missing) {
         buf_printf(to, "%u of ", n_needed);
@@ -603,7 +610,11 @@ static void health_describe(struct request *request)
 {
     struct broker *broker = container_of(request->api, struct broker, api);
     const struct describe_health_request *in = request->body;
-    if (in->pages && broker->api.ready) { /* ACLs are not checked earlier */
+    struct describe_health_response *out = request->reply;
+    out->release = text_of(version_of_build);
+    if (in->identifies) {
+        request_reply(request);
+    } else if (in->pages && broker->api.ready) { /* ACLs are not checked earlier */
         admin_describe_pages(broker, request);
     } else if (in->probes && broker->state == BROKER_SERVING) {
         health_probe_disks(broker, request);

@@ -41,24 +41,27 @@ static void log_new_cluster(const struct broker *broker)
 
 /* The handshake may not have said that this node's directory is unknown: a voter accepts links
  * before it has loaded its metadata, or has applied the registration of a replacement disk. */
-static bool rejoin_after_refusal(struct broker *broker)
+static bool rejoin_after_refusal(struct broker *broker, struct text message)
 {
     const struct image *image = meta_image(broker->meta);
     bool may_lose_vote = image_level(image) >= LEVEL_OF_VOTERS &&
                          image_broker(image, broker->node_id) != NULL &&
                          !meta_is_controller(broker->meta);
-    return (!broker->membership.founder || may_lose_vote) &&
-           store_identity(broker->store)->cluster_id[0] != '\0' &&
-           rejoin_start(broker,
-                        "the controller refuses the registration, as for an earlier disk, "
-                        "or after a recovery from metadata older than this node's first start");
+    /* The controller's remedy, after the colon, is for a node that does not join by itself. */
+    struct text cause = text_cut(&message, ':');
+    char *why = mem_sprintf("the controller refuses the registration: %.*s", TEXT_ARG(cause));
+    bool rejoins = (!broker->membership.founder || may_lose_vote) &&
+                   store_identity(broker->store)->cluster_id[0] != '\0' &&
+                   rejoin_start(broker, why);
+    free(why);
+    return rejoins;
 }
 
 static void registration_refused(struct broker *broker,
                                  const struct meta_register_broker_response *answer)
 {
     enum kafka_error error = (enum kafka_error)answer->error;
-    if (error == KAFKA_INVALID_REGISTRATION && rejoin_after_refusal(broker)) {
+    if (error == KAFKA_INVALID_REGISTRATION && rejoin_after_refusal(broker, answer->message)) {
         return;
     }
     enum consent_reply reply = consent_receive(
@@ -230,11 +233,17 @@ void registration_explain(const struct broker *broker, struct buf *to)
 {
     const struct options *options = broker->options;
     if (loop_now_ns(broker->loop) < broker->membership.conflict.rejected_until_ns) {
-        buf_printf(to,
-                   ": node %d belongs to another cluster. Are the right disks mounted? To join "
-                   "that cluster without this node's records, stop this node, keep the present "
-                   "directories, and use empty ones for %s",
-                   (int)broker->membership.conflict.node, options->raft_dir);
+        buf_printf(to, ": node %d belongs to another cluster",
+                   (int)broker->membership.conflict.node);
+        addresses_blame(broker, PEER_WRONG_CLUSTER, to);
+        if (directories_identity(broker).cluster_id[0] == '\0' && options->cluster_id[0] != '\0') {
+            return; /* no disk has supplied the id */
+        }
+        buf_printf(
+            to,
+            ". Are the right disks mounted? To join that cluster without this node's "
+            "records, stop this node, keep the present directories, and use empty ones for %s",
+            options->raft_dir);
         for (unsigned i = 0; i < options->n_data_dirs; i++) {
             buf_printf(to, ", %s", options->data_dirs[i]);
         }

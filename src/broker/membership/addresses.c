@@ -33,6 +33,7 @@ struct address {
     int32_t node;  /* that is expected there; -1: unknown */
     bool is_found; /* that node has answered a probe there */
     enum address_state state;
+    enum peer_refusal refusal;
     enum cluster_standing standing;
     char *failure; /* of the last dial, or NULL */
 };
@@ -147,6 +148,7 @@ void addresses_note(struct broker *broker, const struct peer_contact *contact)
         return;
     }
     address->state = address_state_after(contact);
+    address->refusal = contact->refusal;
     free(address->failure);
     address->failure = contact->failure != NULL ? mem_strdup(contact->failure) : NULL;
     if (contact->channel == PEER_JOIN) {
@@ -289,6 +291,59 @@ struct options_address addresses_of_node(const struct broker *broker, int32_t no
         }
     }
     return (struct options_address){ 0 };
+}
+
+bool addresses_node_refuses(const struct broker *broker, int32_t node)
+{
+    const struct addresses *all = broker->membership.addresses;
+    for (unsigned i = 0; all != NULL && i < all->n; i++) {
+        if (all->items[i].node == node && all->items[i].state == ADDRESS_REFUSES) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends the first of the two settings that is made, with its origin; or else `otherwise`. */
+static void addresses_put_origin(const struct options *options, const char *name, const char *alias,
+                                 const char *otherwise, struct buf *to)
+{
+    name = config_set_get(&options->origins, text_of(name)) != NULL ? name : alias;
+    if (name != NULL && config_set_get(&options->origins, text_of(name)) != NULL) {
+        buf_printf(to, "%s (%s)", options_origin(options, name), name);
+    } else {
+        buf_printf(to, "%s/%s", options->data_dir, otherwise);
+    }
+}
+
+void addresses_blame(const struct broker *broker, enum peer_refusal refusal, struct buf *to)
+{
+    const struct addresses *all = broker->membership.addresses;
+    const struct options *options = broker->options;
+    const struct store_identity identity = directories_identity(broker);
+    for (unsigned i = 0; all != NULL && i < all->n && refusal == PEER_ACCEPTED; i++) {
+        refusal = all->items[i].state == ADDRESS_REFUSES ? all->items[i].refusal : refusal;
+    }
+    if (refusal == PEER_WRONG_CLUSTER || refusal == PEER_FOREIGN) {
+        bool is_stored = identity.cluster_id[0] != '\0';
+        if (is_stored || options->cluster_id[0] != '\0') {
+            buf_printf(to, "; this node's cluster id %s comes from ",
+                       is_stored ? identity.cluster_id : options->cluster_id);
+            addresses_put_origin(options, "cluster.id", NULL, "meta.properties", to);
+        }
+    } else if (refusal == PEER_TAKEN && (options->node_id >= 0 || identity.node_id >= 0)) {
+        buf_printf(to, "; this node's id comes from ");
+        addresses_put_origin(options, "node.id", "broker.id", "meta.properties", to);
+    } else if (refusal == PEER_WRONG_SECRET && options->secret != NULL) {
+        buf_printf(to, "; this node's secret comes from ");
+        addresses_put_origin(options, "chronik.cluster.secret.file", "chronik.cluster.secret",
+                             SECRET_FILE, to);
+    } else if (refusal == PEER_WRONG_SECRET) {
+        buf_printf(to, "; this node has no secret");
+    } else if (refusal == PEER_WRONG_VOTERS || refusal == PEER_WRONG_NODE) {
+        buf_printf(to, "; this node's voters come from ");
+        addresses_put_origin(options, "controller.quorum.voters", NULL, VOTERS_FILE, to);
+    }
 }
 
 /* The log has the remedies of refusals, except for a node that asks to join. */

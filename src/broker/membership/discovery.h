@@ -80,6 +80,13 @@ const char *addresses_refusal(const struct broker *broker);
 /* Returns the address at which this start has found the node; the host is NULL if there is none. */
 struct options_address addresses_of_node(const struct broker *broker, int32_t node);
 
+/* Returns true if the node runs, but a link with it was refused. */
+bool addresses_node_refuses(const struct broker *broker, int32_t node);
+
+/* Appends "; " and the source of this node's value to which the refusal objects; or nothing.
+ * PEER_ACCEPTED stands for the refusal at any address. */
+void addresses_blame(const struct broker *broker, enum peer_refusal refusal, struct buf *to);
+
 /* Appends `prefix` and a list of the addresses that fail, each with its reason; or nothing. */
 void addresses_explain(const struct broker *broker, const char *prefix, struct buf *to);
 

@@ -117,7 +117,16 @@ void join_client_opened(struct broker *broker, struct peer_link *link)
 static void join_client_refused(struct broker *broker, int16_t error, struct text why)
 {
     bool for_its_disk = error == KAFKA_KAFKA_STORAGE_ERROR || broker->membership.rejoins;
-    diag_error(broker->diag, DIAG_BROKER, "cannot join the cluster: %.*s", TEXT_ARG(why));
+    bool is_about_id =
+        error == KAFKA_DUPLICATE_BROKER_REGISTRATION || error == KAFKA_INVALID_REGISTRATION;
+    struct buf text = { 0 };
+    buf_printf(&text, "%.*s", TEXT_ARG(why));
+    if (error == KAFKA_NONE || is_about_id) {
+        addresses_blame(broker, is_about_id ? PEER_TAKEN : PEER_ACCEPTED, &text);
+    }
+    diag_error(broker->diag, DIAG_BROKER, "cannot join the cluster: %.*s", (int)text.len,
+               (char *)text.data);
+    buf_release(&text);
     broker_fail(broker, for_its_disk ? EXIT_STORAGE : EXIT_CONFIG);
 }
 
@@ -276,7 +285,13 @@ void join_client_explain(const struct broker *broker, struct buf *to)
     size_t len = to->len;
     addresses_explain(broker, ": no member of the cluster answers at ", to);
     if (to->len > len) {
-        buf_printf(to, "; start one of them, or name others with --join");
+        const char *seeds = "controller.quorum.bootstrap.servers";
+        const char *origin = config_set_get(&broker->options->origins, text_of(seeds));
+        if (origin != NULL && strcmp(origin, "--join") != 0) {
+            buf_printf(to, "; start one of them, or correct %s (%s)", seeds, origin);
+        } else {
+            buf_printf(to, "; start one of them, or name others with --join");
+        }
     } else if (broker->options->n_seeds == 0 && broker->membership.n_voters == 0) {
         buf_printf(to, ": waiting for a member to call; start the other nodes; if this node was "
                        "the only voter, follow " PROBLEM_MANUAL "#all-copies-of-the-metadata");

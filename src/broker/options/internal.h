@@ -197,9 +197,8 @@ void options_check_cluster(struct options *o, const struct options_source *sourc
  * directory that only Kafka has used does not count. */
 bool options_have_served(const struct options *o);
 
-/* A setting's effective value, and its origin ("the default" if it is not set). */
+/* A setting's effective value. */
 struct text options_get(const struct options *o, enum broker_setting setting);
-const char *options_origin(const struct options *o, const char *name);
 
 /* Returns true if the setting comes from any source but the container image. */
 bool options_is_set(const struct options *o, enum broker_setting setting);

@@ -2,12 +2,13 @@
 #include <chronik/replica/replica_status.h>
 
 #include <chronik/meta/meta.h>
+#include <chronik/meta/topic_kind.h>
 #include <chronik/replica/replicas.h>
 #include <inttypes.h>
 
 /* ---- events -----------------------------------------------------------------------------------*/
 
-enum { NAMED_MAX = 3, PAUSE_S = 1 };
+enum { NAMED_MAX = 3, NAMED_INTERNAL_MAX = 1, PAUSE_S = 1 };
 
 static const struct {
     enum diag_level level;
@@ -17,6 +18,8 @@ static const struct {
                              "the in-sync sets of more partitions have shrunk" },
     [REPLICA_ISR_GREW] = { DIAG_INFO, "the in-sync set has grown",
                            "the in-sync sets of more partitions have grown" },
+    [REPLICA_LEADS] = { DIAG_INFO, "the leadership has moved to this node",
+                        "more leaderships have moved to this node" },
     [REPLICA_MOVED] = { DIAG_INFO, "a reassignment has ended", "more reassignments have ended" },
     [REPLICA_UNCLEAN] = { DIAG_WARN, "unclean election: records that were acknowledged may be lost",
                           "unclean elections of more partitions" },
@@ -26,11 +29,13 @@ static void log_suppressed(struct timer *timer)
 {
     struct replicas *r = container_of(timer, struct replicas, stats.pause);
     for (unsigned i = 0; i < REPLICA_EVENTS; i++) {
-        if (r->stats.logged[i] > NAMED_MAX) {
-            diag_log(r->diag, DIAG_REPLICA, EVENTS[i].level, "%s partitions=%u", EVENTS[i].more,
-                     r->stats.logged[i] - NAMED_MAX);
+        unsigned n = r->stats.logged[i] + r->stats.logged_internal[i] -
+                     (unsigned)min_u64(r->stats.logged[i], NAMED_MAX) -
+                     (unsigned)min_u64(r->stats.logged_internal[i], NAMED_INTERNAL_MAX);
+        if (n > 0) {
+            diag_log(r->diag, DIAG_REPLICA, EVENTS[i].level, "%s partitions=%u", EVENTS[i].more, n);
         }
-        r->stats.logged[i] = 0;
+        r->stats.logged[i] = r->stats.logged_internal[i] = 0;
     }
 }
 
@@ -50,7 +55,9 @@ static void replica_log_event(const struct partition *p, const struct image_part
     if (!timer_is_set(&r->stats.pause)) {
         timer_set_in(&r->stats.pause, PAUSE_S * NS_PER_S);
     }
-    if (r->stats.logged[event]++ >= NAMED_MAX) {
+    if (topic_name_is_internal(text_of(p->topic->name))
+            ? r->stats.logged_internal[event]++ >= NAMED_INTERNAL_MAX
+            : r->stats.logged[event]++ >= NAMED_MAX) {
         return;
     }
     replica_status_put_ids(&sets, "isr", state->isr, state->n_isr);
@@ -72,6 +79,9 @@ static void replica_note_changes(struct partition *p, const struct image_partiti
             p->replicas->stats.unclean++;
             replica_log_event(p, state, REPLICA_UNCLEAN);
         }
+    }
+    if (!was->leads && state->n_replicas > 1) {
+        replica_log_event(p, state, REPLICA_LEADS);
     }
     if (state->n_isr < was->n_isr) {
         p->replicas->stats.shrinks++;
@@ -135,6 +145,7 @@ void replica_status_update(struct partition *p, const struct image_partition *st
         .eligible = image_has(state->elr, state->n_elr, self),
         .adding = image_has(state->adding, state->n_adding, self),
         .moves = state->n_adding + state->n_removing > 0,
+        .leads = state->leader == self,
     };
     if (was.known && state->leader == self) {
         replica_note_changes(p, state, &was, new_epoch);

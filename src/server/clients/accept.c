@@ -145,7 +145,7 @@ static bool accept_displace(struct server *server, struct text newcomer)
     slots_displace(&server->slots, slot, newcomer, now_ns, server->diag);
     victim->is_reserved = true;
     server->n_reserved++;
-    conn_abort(victim);
+    conn_close(victim);
     return true;
 }
 

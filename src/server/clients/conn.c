@@ -39,14 +39,24 @@ void conn_abort(struct conn *conn)
     stream_close(conn->stream);
 }
 
+void conn_close(struct conn *conn)
+{
+    if (conn->n_requests > 0 || stream_queued(conn->stream) > 0) {
+        conn_abort(conn);
+        return;
+    }
+    conn_pause(conn, PAUSE_CLOSING);
+    stream_close_after_flush(conn->stream);
+}
+
 /* TCP repeats a lost FIN, whereas a client that misses a reset waits for its request timeout. But
  * franz-go takes a FIN before the first response for a missing login, and fails the request. */
 void conn_send_away(struct conn *conn)
 {
-    conn_pause(conn, PAUSE_CLOSING);
     if (conn->has_replied && stream_queued(conn->stream) == 0) {
-        stream_close(conn->stream);
+        conn_close(conn);
     } else {
+        conn_pause(conn, PAUSE_CLOSING);
         stream_reset(conn->stream);
     }
 }
@@ -132,7 +142,7 @@ static void conn_timed_out(struct timer *timer)
         conn_abort(conn);
     } else if (!is_busy && now >= conn_idle_deadline(conn)) {
         server->counters.idle_closed_total++;
-        conn_abort(conn);
+        conn_close(conn);
     } else if (is_busy || (in_frame && conn->paused != 0)) {
         timer_set_in(&conn->timer, server->limits.frame_ns);
     } else {
@@ -164,7 +174,7 @@ void conn_unmute(struct conn *conn)
         return;
     }
     if (conn->closes_when_unmuted) {
-        conn_abort(conn);
+        conn_close(conn);
         return;
     }
     conn->muted_until_ns = 0;

@@ -219,6 +219,10 @@ void conn_resume(struct conn *conn, unsigned why);
 /* Closes the connection when its requests have been answered; cancels parked ones. */
 void conn_stop(struct conn *conn);
 
+/* Like conn_abort(), but a connection without requests and output ends gracefully, which in TLS
+ * means with close_notify. */
+void conn_close(struct conn *conn);
+
 /* Closes the connection now. */
 void conn_abort(struct conn *conn);
 

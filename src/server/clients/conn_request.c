@@ -431,7 +431,7 @@ bool conn_send_replies(struct conn *conn)
         }
     }
     if (outcome == REQUEST_CLOSE) {
-        conn_abort(conn);
+        conn_close(conn);
         return false;
     }
     if (outcome == REQUEST_RESET) {

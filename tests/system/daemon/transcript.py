@@ -26,6 +26,7 @@ VARYING = re.compile(r"""(node|partition|offline:|chronik\.version)\ \d+ | local
 def stable_lines(text):
     lines = [" ".join(line.split()) for line in text.splitlines() if not NOISE.match(line)]
     lines = [re.sub(r" /.*/build/", " build/", line) for line in lines if line]
+    lines = [re.sub(r"; release \S+$", "; release R", line) for line in lines]
     return [VARYING.sub(lambda part: re.sub(r"\d+", "N", part[0]), line) for line in lines]
 
 

@@ -7,9 +7,20 @@
 
 void cluster_view_put_nodes(struct ctl *ctl, const struct cluster_view *view)
 {
+    static const struct describe_health_request IDENTIFY = { .identifies = true };
     struct output *output = &ctl->output;
+    struct client_call **calls =
+        arena_zalloc_array(&ctl->admin.arena, view->n_nodes, sizeof *calls);
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (view->nodes[i].level >= 0 && !admin_lacks(&ctl->admin, ACL_DESCRIBE)) {
+            calls[i] =
+                admin_begin(&ctl->admin, &wire_describe_health, 0, view->nodes[i].id, &IDENTIFY);
+        }
+    }
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct node_view *node = &view->nodes[i];
+        const struct describe_health_response *health =
+            calls[i] != NULL ? admin_try(&ctl->admin, calls[i]) : NULL;
         struct text address =
             arena_printf(&ctl->admin.arena, "%.*s:%d", TEXT_ARG(node->host), node->port);
         output_number(output, node->id);
@@ -22,6 +33,8 @@ void cluster_view_put_nodes(struct ctl *ctl, const struct cluster_view *view)
         output_number(output, node->lacks);
         output_number(output, node->free);
         output_number(output, node->total);
+        output_text(output,
+                    health != NULL && health->release.len > 0 ? health->release : TEXT_NULL);
     }
 }
 

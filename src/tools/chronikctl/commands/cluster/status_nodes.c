@@ -297,6 +297,26 @@ void status_check_disks(struct status *s)
     }
 }
 
+/* Nodes up to release 1.2 do not name their release. */
+static void status_put_release(struct status *s)
+{
+    const struct text *first = NULL;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct describe_health_response *report = &s->reports[i];
+        if (report->threads < 0 && report->release.len == 0) {
+            continue; /* no report */
+        }
+        if (first != NULL && text_compare(*first, report->release) != 0) {
+            buf_printf(&s->what, "; the nodes run different releases: chronikctl node list");
+            return;
+        }
+        first = &report->release;
+    }
+    if (first != NULL && first->len > 0) {
+        buf_printf(&s->what, "; release %.*s", TEXT_ARG(*first));
+    }
+}
+
 void status_check_level(struct status *s)
 {
     int16_t lowest = INT16_MAX;
@@ -312,5 +332,6 @@ void status_check_level(struct status *s)
         buf_printf(&s->what, "; all nodes support %d", lowest);
         status_advise(s, advice_of(ADVICE_UPGRADE, &s->ctl->admin.arena));
     }
+    status_put_release(s);
     status_put(s, HEALTH_LEVEL_LOW, may_rise, may_rise);
 }
