@@ -87,6 +87,7 @@ chronik_layer(api
     handlers/91_alter_share_group_offsets.c
     handlers/92_delete_share_group_offsets.c
     handlers/94_unregister_controller.c
+    handlers/32116_reset_offsets.c
     handlers/32117_describe_usage.c
     handlers/32118_describe_access.c
     handlers/32119_describe_events.c

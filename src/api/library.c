@@ -12,12 +12,17 @@ struct library_row {
     struct library library;
 };
 
-#define LIBRDKAFKA .family = FAMILY_CUMULATIVE, .rereads_leaders = true, .follows_addresses = true
+#define LIBRDKAFKA                                                                                 \
+    .family = FAMILY_CUMULATIVE, .rereads_leaders = true, .follows_addresses = true,               \
+    .drops_positions = true
 
 static const struct library_row LIBRARY_ROWS[] = {
     /* Java 2.8.2 and 4.4.0: every_client, consumer_protocol_test, silent_test. */
     { 3, INT16_MAX, .name = "apache-kafka-java",
-      .library = { .family = FAMILY_ORDERLY, .waits_long = true, .rereads_leaders = true } },
+      .library = { .family = FAMILY_ORDERLY,
+                   .waits_long = true,
+                   .rereads_leaders = true,
+                   .drops_positions = true } },
     /* franz-go 1.22.3: every_client, consumer_protocol_test, silent_test. */
     { 3, INT16_MAX, .name = "kgo",
       .library = { .family = FAMILY_ORDERLY,

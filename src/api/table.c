@@ -170,6 +170,8 @@ const struct api_entry api_table[] = {
     { &wire_delete_share_group_offsets, handle_delete_share_group_offsets, 0,
       NEEDS(GROUP(DELETE), TOPIC(READ)), PARTS(250, LIST("topics")) },
     { &wire_unregister_controller, handle_unregister_controller, 0, WHOLE(ALTER), SHORT },
+    { &wire_reset_offsets, handle_reset_offsets, API_PRIVATE | API_LED,
+      NEEDS(GROUP(READ), TOPIC(READ)), SHORT },
     { &wire_describe_usage, handle_describe_usage, API_PRIVATE,
       NEEDS(TOPIC(DESCRIBE), GROUP(DESCRIBE), CLUSTER(DESCRIBE)),
       PARTS(300, { "partitions", "usages" }) },

@@ -50,6 +50,7 @@ chronik_layer(coord
     groups/kept_offsets.c
     groups/kept_resets.c
     groups/lag_times.c
+    groups/live_reset.c
     groups/name_set.c
     groups/offsets.c
     groups/progress/assigned.c

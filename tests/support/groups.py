@@ -113,6 +113,19 @@ def committed(connection, group, topic, partition):
     return answer.take("h") or error, offset
 
 
+def all_committed(connection, group):
+    """OffsetFetch v2 for all topics, as a tool sends it: (error, offsets by partition)."""
+    answer = wire.Reader(wire.request(connection, 9, 2, wire.string(group) + struct.pack(">i", -1)))
+
+    def partition():
+        index, offset = answer.take("iq")
+        answer.string()
+        answer.take("h")
+        return index, offset
+    topics = answer.array(lambda: (answer.string(), answer.array(partition))[1])
+    return answer.take("h"), dict(pair for partitions in topics for pair in partitions)
+
+
 def delete(connection, group):
     """DeleteGroups v0: the error."""
     answer = wire.Reader(wire.request(connection, 42, 0, struct.pack(">i", 1) + wire.string(group)))

@@ -8,11 +8,12 @@ function(system_test name program)
 endfunction()
 
 foreach(kind api daemon chaos chronikctl clients cluster console crash disks install kafka_suite
-        kept kerberos kubernetes messages mirror monitoring packaging registry releases remote turns
-        upgrade)
+        kept kerberos kubernetes messages mirror monitoring packaging registry releases remote
+        resets turns upgrade)
   add_subdirectory(${kind})
 endforeach()
 foreach(kind daemon chaos chronikctl clients cluster console crash disks kafka_suite kept kerberos
-        kubernetes messages mirror monitoring packaging registry releases remote turns upgrade)
+        kubernetes messages mirror monitoring packaging registry releases remote resets turns
+        upgrade)
   set_property(DIRECTORY ${kind} PROPERTY LABELS release)
 endforeach()

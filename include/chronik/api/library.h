@@ -25,6 +25,8 @@ struct library {
     bool keeps_first_leader;
     /* It aborts at a push of telemetry if a subscription selects none of its metrics. */
     bool aborts_in_push;
+    /* With a cooperative assignor, a removed member forgets its positions (tests/system/resets). */
+    bool drops_positions;
 };
 
 /* Returns the library that sends this ApiVersions request. `version` is -1 for a connection without

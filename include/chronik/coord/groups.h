@@ -99,6 +99,8 @@ struct group_commit {
     int32_t generation;          /* -1: from outside of the group */
     bool is_copy;                /* from a mirror's source */
     bool is_reset;               /* by an administrator: the previous offsets are kept */
+    bool is_from_tool;           /* passes the guard of a live reset, and ends it */
+    int64_t guarded_until_s;     /* of a live reset, since 1970; otherwise 0 */
     bool in_txn;                 /* takes effect when the transaction commits */
     int64_t producer_id;         /* of the transaction */
     int16_t producer_epoch;

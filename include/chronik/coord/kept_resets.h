@@ -20,9 +20,10 @@ struct kept_reset {
 bool kept_resets_are_enabled(const struct groups *groups);
 
 /* Appends the offsets that a group has before a change, with the present time. A change that
- * loses no offset is kept only as a further part of the previous change. */
-void kept_resets_put_value(struct groups *groups, struct text group_id,
-                           struct kept_reset_value value, bool loses_offset);
+ * loses no offset is kept only as a further part of the previous change. Returns the reset's
+ * `kept_ms`, or 0 if nothing is kept. */
+int64_t kept_resets_put_value(struct groups *groups, struct text group_id,
+                              struct kept_reset_value value, bool loses_offset);
 
 /* Like groups_scan(), for the resets whose grace period has not ended. */
 bool kept_resets_scan(const struct groups *groups, uint64_t *place,

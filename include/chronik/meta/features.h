@@ -157,6 +157,9 @@ enum { LEVEL_OF_KEPT_LIMIT = 17 };
 /* From this level on, the metadata has the highest log start offset of a mirror's source. */
 enum { LEVEL_OF_SOURCE_STARTS = 17 };
 
+/* From this level on, a committed offset can have the guard of a live reset. */
+enum { LEVEL_OF_LIVE_RESETS = 17 };
+
 /* Kafka's feature for eligible leader replicas (KIP-966). Elections use the ELR at either level;
  * level 0 only changes the ISR that clients see of a partition without a leader. */
 #define ELR_FEATURE "eligible.leader.replicas.version"

@@ -420,6 +420,23 @@ static void audit_offset_commit(struct audit_report *r, const void *body, const 
     }
 }
 
+static void audit_reset_offsets(struct audit_report *r, const void *body, const void *reply)
+{
+    const struct reset_offsets_request *in = body;
+    const struct reset_offsets_response *out = reply;
+    audit_item(r, "group", in->group_id, out->error);
+    if (out->error == KAFKA_NONE) {
+        audit_number(r, "removed_members", out->member_count);
+    }
+    for (int32_t i = 0; i < out->n_previous; i++) {
+        audit_group_partition(r, in->offsets[i].topic, in->offsets[i].partition,
+                              in->offsets[i].offset);
+        if (out->error == KAFKA_NONE && out->previous[i] >= 0) {
+            audit_number(r, "previous", out->previous[i]);
+        }
+    }
+}
+
 static void audit_offset_delete(struct audit_report *r, const void *body, const void *reply)
 {
     const struct offset_delete_request *in = body;
@@ -744,6 +761,7 @@ const struct audit_row audit_table[] = {
     { &wire_remove_raft_voter, audit_remove_raft_voter, AUDIT_REPAIRS },
     { &wire_alter_share_group_offsets, audit_alter_share_group_offsets, AUDIT_ROUTINE },
     { &wire_delete_share_group_offsets, audit_delete_share_group_offsets, AUDIT_ROUTINE },
+    { &wire_reset_offsets, audit_reset_offsets, AUDIT_ROUTINE },
     { &wire_repair_partition, audit_repair_partition, AUDIT_REPAIRS },
     { &wire_alter_stray, audit_alter_stray, AUDIT_REPAIRS },
     { &wire_alter_mirrors, audit_alter_mirrors, AUDIT_SELF_LOGGED },

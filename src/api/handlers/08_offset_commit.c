@@ -83,6 +83,8 @@ void handle_offset_commit(struct request *request)
         return;
     }
     if (groups != NULL) {
+        commit.is_from_tool =
+            commit.generation < 0 && commit.member_id.len == 0 && audit_is_from_tool(request);
         if (commit.generation < 0 && audit_note_commit(request, groups, &commit)) {
             commit.is_reset = true;
             audit_note_offsets(request, groups, in->group_id, list->offsets, list->to, list->n);

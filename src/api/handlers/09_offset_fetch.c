@@ -9,6 +9,8 @@
  * partition), leader epochs from 5 on, many groups from 8 on, topics by id from 10 on. */
 #include "handlers.h"
 
+#include <chronik/coord/live_reset.h>
+
 /* Where a group is asked for all its offsets: those of one step, and loop_spend() for each. */
 enum { STEP_OFFSETS = 250, OFFSET_UNITS = 12 };
 
@@ -95,6 +97,38 @@ static bool fetch_topic(struct request *request, const struct groups *groups, st
         }
     }
     return error == KAFKA_NONE;
+}
+
+/* Checks the sender, and tells the guards of a live reset that a consumer gets these offsets. Tools
+ * for monitoring ask for all offsets, or lack the right to join the group.
+ *
+ * A member that such a reset has removed gets the offsets too. Transactional applications ask for
+ * them after the refusal of their commit, and Java's consumer would throw a fatal exception. */
+static enum kafka_error offset_fetch_admit(struct request *request, struct groups *groups,
+                                           const struct offset_fetch_request_group *in)
+{
+    enum kafka_error error =
+        groups_check_fetch(groups, in->group_id, in->member_id, in->member_epoch);
+    if (!groups_is_guarded(groups, in->group_id)) {
+        return error;
+    }
+    if (error != KAFKA_NONE || !permits(request, ACL_GROUP, in->group_id, ACL_READ)) {
+        return KAFKA_NONE;
+    }
+    for (int32_t t = 0; t < in->n_topics; t++) {
+        const struct offset_fetch_request_group_topic *asked = &in->topics[t];
+        enum kafka_error unknown;
+        const struct image_topic *topic =
+            api_topic(request->api, offset_fetch_by_id(request) ? &asked->topic_id : NULL,
+                      asked->name, &unknown);
+        for (int32_t i = 0; topic != NULL && i < asked->n_partition_indexes; i++) {
+            if (groups_note_fetch(groups, in->group_id, text_of(topic->name),
+                                  asked->partition_indexes[i]) != KAFKA_NONE) {
+                return KAFKA_NOT_COORDINATOR; /* all consumers retry after this error */
+            }
+        }
+    }
+    return KAFKA_NONE;
 }
 
 static void list_partition(void *arg, const struct group_offset *offset)
@@ -268,7 +302,7 @@ static bool fetch_group(struct request *request)
 
     to->group_id = in->group_id;
     if (groups != NULL && !all->is_listed) {
-        error = groups_check_fetch(groups, in->group_id, in->member_id, in->member_epoch);
+        error = offset_fetch_admit(request, groups, in);
     } else if (groups != NULL && groups_log(groups)->epoch != all->epoch) {
         error = KAFKA_NOT_COORDINATOR; /* what earlier steps have read may never be committed */
     }

@@ -3,6 +3,8 @@
  * While the coordinator loads there is no error: the member's session starts anew when it has. */
 #include "handlers.h"
 
+#include <chronik/coord/live_reset.h>
+
 void handle_heartbeat(struct request *request)
 {
     const struct heartbeat_request *in = request->body;
@@ -16,6 +18,9 @@ void handle_heartbeat(struct request *request)
         error = KAFKA_INVALID_GROUP_ID;
     } else if (groups != NULL) {
         error = groups_heartbeat(groups, in);
+        if (request->login != NULL && request->login->library->drops_positions) {
+            groups_note_library(groups, in->group_id, in->member_id);
+        }
     } else if (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS) {
         error = KAFKA_NONE;
     }

@@ -86,6 +86,7 @@ void handle_describe_share_group_offsets(struct request *request);
 void handle_alter_share_group_offsets(struct request *request);
 void handle_delete_share_group_offsets(struct request *request);
 void handle_unregister_controller(struct request *request);
+void handle_reset_offsets(struct request *request);
 void handle_describe_usage(struct request *request);
 void handle_describe_access(struct request *request);
 void handle_describe_connections(struct request *request);

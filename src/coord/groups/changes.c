@@ -56,6 +56,7 @@ static const struct {
     [CAUSE_TOPICS] = { "the group's topics, tasks or settings changed", true, false },
     [CAUSE_SAVE_FAILED] = { "the assignment could not be stored", true, false },
     [CAUSE_CONVERTED] = { "the group returned to the classic protocol", true, false },
+    [CAUSE_RESET] = { "an operator reset the offsets", false, false },
 };
 
 static void change_put_pair(struct buf *line, const char *key, struct text value)

@@ -91,6 +91,8 @@ struct group {
     struct map topics; /* struct offset_topic, by name */
     size_t n_offsets;
     struct map pending_offsets; /* partitions with offsets of open transactions (txn_offsets.c) */
+    bool commits_anonymously;   /* its last transaction named no member; not in the log */
+    uint32_t guarded_until_s;   /* no offset has a later guard (live_reset.c) */
 
     /* Not in the log. */
     struct group_history *history; /* NULL: this coordinator has seen no change (changes.c) */
@@ -224,6 +226,7 @@ enum group_cause {
     CAUSE_TOPICS,
     CAUSE_SAVE_FAILED,
     CAUSE_CONVERTED,
+    CAUSE_RESET,
 };
 
 /* A change of a group's members, or another cause of a rebalance. Each text may be empty. */
@@ -280,9 +283,11 @@ struct committed {
     struct uuid topic_id;
     int32_t own_epoch; /* the first_epoch of a mirrored topic when a client committed; else 0 */
     uint32_t metadata_len;
-    bool is_cut;       /* lower than in its record: see coord_offset_limit() */
-    bool has_skipped;  /* a struct skipped_offsets follows the metadata */
-    bool is_overtaken; /* by the log start offset, and that has been logged */
+    uint32_t guarded_until_s; /* since 1970; 0: it has no guard */
+    uint8_t guard;            /* enum guard_flags */
+    bool is_cut;              /* lower than in its record: see coord_offset_limit() */
+    bool has_skipped;         /* a struct skipped_offsets follows the metadata */
+    bool is_overtaken;        /* by the log start offset, and that has been logged */
     char metadata[];
 };
 
@@ -291,6 +296,10 @@ struct offset_topic *offsets_find_topic(const struct group *group, struct text n
 struct committed *offsets_find(const struct group *group, struct text topic, int32_t partition);
 
 struct skipped_offsets offset_skipped(const struct committed *committed);
+size_t offset_size(const struct committed *committed); /* in bytes, with all that follows it */
+
+/* Returns the error of the first offset for which groups_commit() would have no room. */
+enum kafka_error offsets_check_all(const struct group *group, const struct group_commit *commit);
 
 void offsets_apply(struct groups *groups, const struct coord_record *record);
 void offsets_free(struct group *group);
@@ -314,6 +323,23 @@ void offset_put_again(struct coord_batch *batch, struct text group_id, struct te
                       const struct committed *committed);
 void offset_put_tombstone(struct coord_batch *batch, struct text group_id, struct text topic,
                           int32_t partition);
+
+/* ---- live_reset.c -----------------------------------------------------------------------------*/
+
+enum guard_flags {
+    GUARD_FETCHED = 1, /* a consumer has fetched the offset */
+    GUARD_REWOUND = 2, /* the reset has moved the offset backwards */
+};
+
+/* Returns false if no offset has a guard. `group` may be NULL. */
+bool group_has_guards(const struct group *group);
+
+/* Refuses a commit that may be older than a live reset of one of its partitions. */
+enum kafka_error guard_check_commit(const struct group *group, const struct group_commit *commit);
+
+/* Sets the guard in the record of a live reset, or of a commit that repeats a guarded offset. */
+void guard_put(const struct group *group, const struct group_commit *commit,
+               const struct group_offset *offset, struct offset_commit_value *value);
 
 /* ---- readers.c --------------------------------------------------------------------------------*/
 
@@ -373,9 +399,9 @@ void kept_resets_apply(struct groups *groups, const struct coord_record *record)
 uint64_t kept_resets_hash(const struct groups *groups);
 
 /* Appends the group's current offsets of these partitions, or of all partitions. Call right before
- * they are replaced by `offsets`, or deleted. */
-void kept_resets_put(struct groups *groups, struct text group_id, enum reset_cause cause,
-                     const struct group_offset *offsets, size_t n);
+ * they are replaced by `offsets`, or deleted. Returns the result of kept_resets_put_value(). */
+int64_t kept_resets_put(struct groups *groups, struct text group_id, enum reset_cause cause,
+                        const struct group_offset *offsets, size_t n);
 void kept_resets_put_group(struct groups *groups, struct text group_id);
 
 /* Like kept_offsets_expire(). */

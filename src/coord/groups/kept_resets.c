@@ -192,8 +192,8 @@ bool kept_resets_are_enabled(const struct groups *groups)
            account->used < account->max / 4 && reset_period_ms(groups) > 0;
 }
 
-void kept_resets_put_value(struct groups *groups, struct text group_id,
-                           struct kept_reset_value value, bool loses_offset)
+int64_t kept_resets_put_value(struct groups *groups, struct text group_id,
+                              struct kept_reset_value value, bool loses_offset)
 {
     const struct coord_log *log = groups->log;
     struct coord_batch batch = { 0 };
@@ -201,22 +201,24 @@ void kept_resets_put_value(struct groups *groups, struct text group_id,
     value.kept_ms = log->trusted_clock != NULL ? trusted_clock_latest_ms(log->trusted_clock)
                                                : loop_wall_ms(log->loop);
     bool extends = reset_extend(groups, &key, &value, &batch.arena);
-    if (extends || loses_offset) {
+    bool is_kept = extends || loses_offset;
+    if (is_kept) {
         if (!extends) {
             reset_choose_slot(groups, &key, &value.kept_ms);
         }
         coord_batch_add(&batch, &coord_kept_reset_key, &key, &coord_kept_reset_value, 0, &value);
-        coord_append(groups->log, &batch);
+        is_kept = coord_append(groups->log, &batch) == KAFKA_NONE;
     }
     coord_batch_release(&batch);
+    return is_kept ? value.kept_ms : 0;
 }
 
-void kept_resets_put(struct groups *groups, struct text group_id, enum reset_cause cause,
-                     const struct group_offset *offsets, size_t n)
+int64_t kept_resets_put(struct groups *groups, struct text group_id, enum reset_cause cause,
+                        const struct group_offset *offsets, size_t n)
 {
     const struct image *image = coord_image(groups->log);
     if (!kept_resets_are_enabled(groups)) {
-        return;
+        return 0;
     }
     struct arena arena = { 0 };
     struct kept_reset_value value = {
@@ -237,8 +239,9 @@ void kept_resets_put(struct groups *groups, struct text group_id, enum reset_cau
             (struct kept_reset_value_offset){ topic->id, offsets[i].partition, old.offset,
                                               old.leader_epoch, old.metadata };
     }
-    kept_resets_put_value(groups, group_id, value, loses_offset);
+    int64_t kept_ms = kept_resets_put_value(groups, group_id, value, loses_offset);
     arena_release(&arena);
+    return kept_ms;
 }
 
 static void reset_collect(void *offsets, const struct group_offset *offset)

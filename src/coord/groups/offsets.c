@@ -69,6 +69,11 @@ static size_t offset_tail_len(size_t metadata_len, bool has_skipped)
     return metadata_len + (has_skipped ? sizeof(struct skipped_offsets) : 0);
 }
 
+size_t offset_size(const struct committed *committed)
+{
+    return sizeof *committed + offset_tail_len(committed->metadata_len, committed->has_skipped);
+}
+
 static size_t offset_topic_cost(struct text name)
 {
     return mem_cost(sizeof(struct offset_topic)) + mem_cost(name.len);
@@ -178,6 +183,9 @@ void offset_put(struct group *group, const struct offset_commit_key *key,
     committed->expires_ms = value->expire_timestamp;
     committed->topic_id = value->topic_id;
     committed->own_epoch = value->own_epoch;
+    committed->guarded_until_s = (uint32_t)value->guarded_until_s;
+    committed->guard = (uint8_t)value->guard;
+    group->guarded_until_s = (uint32_t)max_i64(group->guarded_until_s, committed->guarded_until_s);
     committed->record_offset = record_offset;
     memcpy(committed->metadata, value->metadata.data, len);
     if (has_skipped) {
@@ -235,8 +243,10 @@ void offsets_free(struct group *group)
 static uint64_t hash_offset(uint64_t seed, const struct committed *c)
 {
     const uint64_t facts[] = {
-        (uint32_t)c->partition,    (uint64_t)c->offset,     (uint32_t)c->leader_epoch,
-        (uint64_t)c->committed_ms, (uint64_t)c->expires_ms, (uint32_t)c->own_epoch,
+        (uint32_t)c->partition,    (uint64_t)c->offset,
+        (uint32_t)c->leader_epoch, (uint64_t)c->committed_ms,
+        (uint64_t)c->expires_ms,   (uint32_t)c->own_epoch,
+        c->guarded_until_s,        c->guard,
     };
     uint64_t hash = hash_bytes(seed, facts, sizeof facts);
     hash = hash_bytes(hash, c->topic_id.bytes, sizeof c->topic_id.bytes);
@@ -297,6 +307,8 @@ void offset_put_again(struct coord_batch *batch, struct text group_id, struct te
                                                .expire_timestamp = c->expires_ms,
                                                .topic_id = c->topic_id,
                                                .own_epoch = c->own_epoch,
+                                               .guarded_until_s = c->guarded_until_s,
+                                               .guard = (int8_t)c->guard,
                                                .skipped_start = offset_skipped(c).start,
                                                .skipped_end = offset_skipped(c).end };
     coord_batch_add(batch, &coord_offset_commit_key, &key, &coord_offset_commit_value,
@@ -317,13 +329,13 @@ static int32_t offset_mirror_epoch(const struct groups *groups, const struct gro
     return p != NULL && p->mirror->stage == MIRROR_STAGE_WAITING ? 0 : topic->first_epoch;
 }
 
-static void put_commit(const struct groups *groups, struct coord_batch *batch,
-                       const struct group_commit *commit, size_t i, int64_t now_ms)
+static void put_commit(const struct groups *groups, const struct group *group,
+                       struct coord_batch *batch, const struct group_commit *commit, size_t i,
+                       int64_t now_ms)
 {
     const struct group_offset *offset = &commit->offsets[i];
     bool has_time = commit->times_ms != NULL && commit->times_ms[i] != -1;
     int32_t own_epoch = commit->is_copy ? 0 : offset_mirror_epoch(groups, offset);
-    bool expires = commit->retention_ms >= 0 && own_epoch == 0; /* that version has no tags */
     const struct offset_commit_key key = { .group = commit->group_id,
                                            .topic = offset->topic,
                                            .partition = offset->partition };
@@ -337,9 +349,13 @@ static void put_commit(const struct groups *groups, struct coord_batch *batch,
     struct skipped_offsets skipped = readers_skipped_by(groups, commit->group_id, offset);
     value.skipped_start = skipped.start;
     value.skipped_end = skipped.end;
-    /* Mirrors depend on the tagged fields. */
-    int version = commit->is_copy || own_epoch != 0 ? OFFSET_PLAIN : groups->offset_version;
-    if (expires) {
+    if (commit->guarded_until_s > 0 || group_has_guards(group)) {
+        guard_put(group, commit, offset, &value);
+    }
+    /* Mirrors and guards depend on the tagged fields, which the other versions lack. */
+    bool needs_tags = own_epoch != 0 || value.guarded_until_s > 0;
+    int version = commit->is_copy || needs_tags ? OFFSET_PLAIN : groups->offset_version;
+    if (commit->retention_ms >= 0 && !needs_tags) {
         version = OFFSET_WITH_EXPIRY;
         value.expire_timestamp =
             commit->retention_ms < INT64_MAX - now_ms ? now_ms + commit->retention_ms : INT64_MAX;
@@ -359,7 +375,9 @@ static void put_commit(const struct groups *groups, struct coord_batch *batch,
 static enum kafka_error check_commit(struct group *group, const struct group_commit *commit)
 {
     if (group != NULL && (!commit->is_copy || group->kind->type == GROUP_SHARE)) {
-        return group->kind->check_commit(group, commit);
+        enum kafka_error error = group->kind->check_commit(group, commit);
+        return error == KAFKA_NONE && group_has_guards(group) ? guard_check_commit(group, commit)
+                                                              : error;
     }
     if (commit->generation < 0) {
         return KAFKA_NONE;
@@ -408,6 +426,17 @@ static enum kafka_error commit_check(const struct groups *groups, const struct g
                                                                 : KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
+enum kafka_error offsets_check_all(const struct group *group, const struct group_commit *commit)
+{
+    struct text principal = group_principal(group->groups, group, commit->user);
+    enum kafka_error error = KAFKA_NONE;
+    size_t taken = 0;
+    for (size_t i = 0; i < commit->n && error == KAFKA_NONE; i++) {
+        error = commit_check(group->groups, group, principal, &commit->offsets[i], &taken);
+    }
+    return error;
+}
+
 enum kafka_error groups_commit(struct groups *groups, const struct group_commit *commit)
 {
     const struct account_refusal refusal = { commit->group_id, commit->client_id, commit->user };
@@ -428,6 +457,9 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
     if (error != KAFKA_NONE) {
         return error;
     }
+    if (commit->in_txn && group != NULL) {
+        group->commits_anonymously = commit->generation < 0;
+    }
     if (commit->is_reset) {
         kept_resets_put(groups, commit->group_id, RESET_MOVED, commit->offsets, commit->n);
     }
@@ -435,7 +467,7 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
         error = commit_check(groups, group, principal, &commit->offsets[i], &taken);
         commit->errors[i] = (int16_t)error;
         if (error == KAFKA_NONE) {
-            put_commit(groups, &batch, commit, i, now_ms);
+            put_commit(groups, group, &batch, commit, i, now_ms);
         } else if (error == KAFKA_COORDINATOR_NOT_AVAILABLE) {
             coord_refuse(groups->log, ACCOUNT_GROUPS, &refusal);
         }

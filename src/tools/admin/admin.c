@@ -39,6 +39,7 @@ static const struct wire_api *const CHANGES[] = {
     &wire_offset_delete,
     &wire_remove_raft_voter,
     &wire_renew_delegation_token,
+    &wire_reset_offsets,
     &wire_unregister_broker,
     &wire_unregister_controller,
     &wire_update_features,

@@ -71,6 +71,7 @@ chronik_layer(ctl
     commands/groups/explain.c
     commands/groups/dead_letters.c
     commands/groups/group_change.c
+    commands/groups/live_reset.c
     commands/groups/groups.c
     commands/groups/queues.c
     commands/groups/transactions.c

@@ -171,6 +171,8 @@ static const struct access_case CASES[] = {
     { &wire_describe_share_group_offsets, 1, "describe topic", T, NULL, 0 },
     { &wire_delete_share_group_offsets, 0, "delete group", G, NULL, 0 },
     { &wire_unregister_controller, 0, "alter cluster", C, NULL, 0 },
+    { &wire_reset_offsets, 0, "read group", G, NULL, 0 },
+    { &wire_reset_offsets, 0, "read topic", T, NULL, 0 },
     { &wire_describe_usage, 0, "describe topic", T, NULL, 0 },
     { &wire_describe_usage, 0, "describe group", G, "group", 0 },
     { &wire_describe_connections, 0, "describe cluster", C, NULL, 0 },

@@ -67,6 +67,7 @@ struct classic_member {
     bool is_new; /* has not completed a join phase yet */
     bool heard;  /* since the load; false: known from the log only */
     bool pending_sync;
+    bool drops_positions; /* as in struct library; known from its first heartbeat on */
     int32_t former_epoch; /* in the consumer group that this one was until this rebalance; or 0 */
     struct group_join *join; /* awaits the end of the join phase; NULL: it does not */
     struct group_sync *sync; /* awaits the assignment */
@@ -194,6 +195,9 @@ void classic_end_join_if_complete(struct classic_group *group);
 
 /* A member was removed: rebalances, or continues the rebalance. */
 void classic_member_removed(struct classic_group *group);
+
+/* Removes all members, and appends the empty group. After an error the log may still have them. */
+enum kafka_error classic_remove_all(struct classic_group *group, enum group_cause cause);
 
 /* Appends the group's current metadata, with the assignments of its members, to the log. */
 enum kafka_error classic_append(struct classic_group *group);

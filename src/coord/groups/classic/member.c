@@ -123,6 +123,7 @@ void member_rename(struct classic_member *member, struct text id)
     map_remove(&group->members, &member->node);
     text_drop(&member->id);
     member->id = text_keep(id);
+    member->drops_positions = false;
     map_insert(&group->members, &member->node, groups_hash_text(group->groups, member->id));
 }
 

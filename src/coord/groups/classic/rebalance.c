@@ -150,6 +150,24 @@ void member_expired(struct timer *timer)
     group_drop_if_gone(group->base);
 }
 
+enum kafka_error classic_remove_all(struct classic_group *group, enum group_cause cause)
+{
+    bool is_first = true;
+    map_each (node, &group->members) {
+        struct classic_member *member = container_of(node, struct classic_member, node);
+        member_note_change(member, cause, TEXT_NULL, is_first);
+        is_first = false;
+        member_finish_join(member, KAFKA_UNKNOWN_MEMBER_ID, text_of(""));
+        member_finish_sync(member, KAFKA_UNKNOWN_MEMBER_ID);
+        member_free(member);
+    }
+    map_each (node, &group->pending) {
+        pending_free(container_of(node, struct classic_pending, node));
+    }
+    classic_member_removed(group);
+    return classic_append(group); /* become_empty() ignores a failure */
+}
+
 void pending_expired(struct timer *timer)
 {
     struct classic_pending *pending = container_of(timer, struct classic_pending, session);

@@ -1,5 +1,7 @@
 /* chronikctl group seek, delete and forget: committed offsets are replaced or deleted. Each command
- * shows the change first, and refuses while the group has members, which would overwrite it. */
+ * shows the change first, and refuses while the group has members, which would overwrite it. Only
+ * group seek --live removes the members. */
+#include "live_reset.h"
 #include "tools/admin/seek.h"
 #include "tools/chronikctl/cli/position.h"
 #include "tools/chronikctl/commands/storage/kept_space.h"
@@ -10,11 +12,16 @@
 
 enum { GROUP_FILE_MAX = 64 << 20 /* bytes */ };
 
-/* Returns false if the group has members, and names them, since they have to be stopped. */
-static bool group_is_idle(struct ctl *ctl, const struct group *group)
+/* Refuses a group with members, and names them, since they have to be stopped. The plan of a reset
+ * only warns. */
+static void group_check_idle(struct ctl *ctl, const struct group *group)
 {
     enum { NAMED = 5 };
     struct buf members = { 0 };
+    bool seeks = args_has(&ctl->args, FLAG_TO);
+    if (group->n_members <= 0 || args_has(&ctl->args, FLAG_LIVE)) {
+        return;
+    }
     for (int32_t i = 0; i < group->n_members && i < NAMED; i++) {
         buf_printf(&members, "%s%.*s on %.*s", i > 0 ? ", " : "",
                    TEXT_ARG(group->members[i].client), TEXT_ARG(group->members[i].host));
@@ -22,15 +29,19 @@ static bool group_is_idle(struct ctl *ctl, const struct group *group)
     if (group->n_members > NAMED) {
         buf_printf(&members, ", and %d more", group->n_members - NAMED);
     }
-    if (group->n_members > 0) {
-        ctl_refused(ctl, "group", group->id, KAFKA_NON_EMPTY_GROUP,
-                    arena_printf(&ctl->admin.arena,
-                                 "stop its members first: %.*s. A member that has crashed leaves "
-                                 "when its session times out, by default after 45 seconds",
-                                 (int)members.len, (char *)members.data));
+    bool has_consumers = !group_is_share(group) && !text_is(group->type, "streams");
+    struct text why = arena_printf(
+        &ctl->admin.arena,
+        "stop its members first: %.*s. A member that has crashed leaves when its session times "
+        "out, by default after 45 seconds%s",
+        (int)members.len, (char *)members.data,
+        seeks && has_consumers ? ". To let the consumers keep running, add --live" : "");
+    if (seeks && args_has(&ctl->args, FLAG_PLAN)) {
+        ctl_note(ctl, "warning: the group is running, so %.*s", TEXT_ARG(why));
+    } else {
+        ctl_refused(ctl, "group", group->id, KAFKA_NON_EMPTY_GROUP, why);
     }
     buf_release(&members);
-    return group->n_members <= 0;
 }
 
 /* Reads the groups of the command line. Returns false, after reporting it, if one cannot be read or
@@ -44,7 +55,7 @@ static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct group
         if (groups->items[i].error != KAFKA_NONE) {
             ctl_refused(ctl, "group", groups->items[i].id, groups->items[i].error, TEXT_NULL);
         }
-        group_is_idle(ctl, &groups->items[i]);
+        group_check_idle(ctl, &groups->items[i]);
     }
     return ok && ctl->shell.code == CTL_OK;
 }
@@ -164,6 +175,32 @@ static bool group_add_targets_from_file(struct ctl *ctl, const struct topics *to
     return seek->n > 0;
 }
 
+static void group_seek_live(struct ctl *ctl, const struct group *group, const struct seek *seek)
+{
+    struct reset_offsets_request request = {
+        .offsets = ctl_items(ctl, seek->n, reset_offsets_request_offset),
+    };
+    for (const struct seek_item *item = seek->items; item < seek->items + seek->n; item++) {
+        if (item->to.kind == SEEK_SHIFT && item->now < 0) { /* it would count from the end */
+            ctl_fail(ctl, CTL_FAILED,
+                     "%s-%d has no committed offset to count from: give an offset with --to",
+                     item->topic->name, item->partition);
+            return;
+        }
+        request.offsets[request.n_offsets++] = (struct reset_offsets_request_offset){
+            .topic = item->topic->metadata->name,
+            .partition = item->partition,
+            .offset = item->then,
+            .leader_epoch = -1,
+            .metadata = text_of(""),
+        };
+    }
+    if (live_reset_plan(ctl, group, request) &&
+        ctl_confirm(ctl, "remove the members, and reset these offsets")) {
+        live_reset_run(ctl, group, request);
+    }
+}
+
 void run_group_seek(struct ctl *ctl)
 {
     struct topics topics;
@@ -214,7 +251,9 @@ void run_group_seek(struct ctl *ctl)
                      seek.items[i].topic->name, seek.items[i].partition);
         }
     }
-    if (ctl->shell.code == CTL_OK && ctl_confirm(ctl, "reset these offsets")) {
+    if (ctl->shell.code == CTL_OK && args_has(&ctl->args, FLAG_LIVE)) {
+        group_seek_live(ctl, group, &seek);
+    } else if (ctl->shell.code == CTL_OK && ctl_confirm(ctl, "reset these offsets")) {
         seek_commit(&ctl->admin, group, &seek);
     }
 }

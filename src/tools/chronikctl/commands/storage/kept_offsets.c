@@ -2,6 +2,7 @@
 #include "kept.h"
 
 #include "tools/admin/seek.h"
+#include "tools/chronikctl/commands/groups/live_reset.h"
 
 /* Adds a node's resets. With `reset_ms`, only those of that time are added, with their offsets. */
 static bool reset_rows_of_node(struct ctl *ctl, int32_t node, int64_t reset_ms, struct buf *rows)
@@ -189,6 +190,33 @@ static bool reset_alter_share(struct ctl *ctl, const struct topics *topics, stru
     return seek_commit(&ctl->admin, &group, &seek);
 }
 
+/* A running group cannot delete the offset of a partition that it reads. */
+static bool reset_restore_live(struct ctl *ctl, const struct group *group,
+                               const struct describe_strays_response_reset *reset)
+{
+    struct reset_offsets_request request = {
+        .offsets = ctl_items(ctl, reset->n_offsets, reset_offsets_request_offset),
+    };
+    for (int32_t i = 0; i < reset->n_offsets; i++) {
+        const struct describe_strays_response_offset *from = &reset->offsets[i];
+        if (from->offset < 0) {
+            ctl_fail(ctl, CTL_FAILED,
+                     "%.*s-%d had no offset: stop the consumers, and repeat the command without "
+                     "--live",
+                     TEXT_ARG(from->topic), from->partition);
+            return false;
+        }
+        request.offsets[request.n_offsets++] =
+            (struct reset_offsets_request_offset){ .topic = from->topic,
+                                                   .partition = from->partition,
+                                                   .offset = from->offset,
+                                                   .leader_epoch = from->leader_epoch,
+                                                   .metadata = from->metadata };
+    }
+    return live_reset_plan(ctl, group, request) &&
+           (args_has(&ctl->args, FLAG_PLAN) || live_reset_run(ctl, group, request));
+}
+
 static void reset_put_rows(struct ctl *ctl, const struct group *group,
                            const struct describe_strays_response_reset *reset)
 {
@@ -231,15 +259,20 @@ bool reset_row_restore(struct ctl *ctl, const struct reset_row *row)
         ctl_refused(ctl, "group", group->id, group->error, TEXT_NULL);
         return false;
     }
-    if (group->n_members > 0) {
+    bool is_live = args_has(&ctl->args, FLAG_LIVE);
+    if (group->n_members > 0 && !is_live) {
         ctl_refused(ctl, "group", group->id, KAFKA_NON_EMPTY_GROUP,
-                    text_of("stop its members first: chronikctl group members names them"));
+                    text_of(reset.is_share
+                                ? "stop its members first: chronikctl group members names them"
+                                : "stop its members first, or add --live: chronikctl group members "
+                                  "names them"));
         return false;
     }
-    if (!reset_require(ctl, group, &reset)) {
+    if (!reset_require(ctl, group, &reset) ||
+        (is_live && !reset_restore_live(ctl, group, &reset))) {
         return false;
     }
-    if (!args_has(&ctl->args, FLAG_PLAN) &&
+    if (!is_live && !args_has(&ctl->args, FLAG_PLAN) &&
         !(reset.is_share
               ? reset_alter_share(ctl, &topics, *group, &reset)
               : reset_commit(ctl, group, &reset) && reset_forget(ctl, &topics, group, &reset))) {

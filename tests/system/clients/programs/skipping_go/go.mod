@@ -1,0 +1,8 @@
+module worker
+
+go 1.24
+
+require (
+	github.com/IBM/sarama v1.61.1
+	github.com/twmb/franz-go v1.22.3
+)
