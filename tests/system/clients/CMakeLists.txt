@@ -66,6 +66,7 @@ client_test(producer_faults ${CMAKE_CURRENT_SOURCE_DIR}/every_client --faults Ja
 set_tests_properties(clients/producer_faults PROPERTIES TIMEOUT 3600)
 client_test(consumer_protocol ${CMAKE_CURRENT_SOURCE_DIR}/consumer_protocol_test)
 set_tests_properties(clients/consumer_protocol PROPERTIES TIMEOUT 3600)
+client_test(verdicts ${CMAKE_CURRENT_SOURCE_DIR}/verdicts_test)
 client_test(silent ${CMAKE_CURRENT_SOURCE_DIR}/silent_test)
 set_tests_properties(clients/silent PROPERTIES TIMEOUT 7200 RUN_SERIAL TRUE)
 client_test(compare_with_kafka ${CMAKE_CURRENT_SOURCE_DIR}/compare_with_kafka)
