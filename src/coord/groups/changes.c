@@ -5,7 +5,6 @@
  * application is logged completely. */
 #include "internal.h"
 
-#include <chronik/coord/group_survey.h>
 #include <inttypes.h>
 
 enum {
@@ -169,11 +168,6 @@ void group_note_change(struct group *group, const struct group_change *change)
 void group_note_rebalance(struct group *group, enum group_cause cause)
 {
     group_note_change(group, &(struct group_change){ .cause = cause, .begins_rebalance = true });
-}
-
-void group_note_assignment(const struct group *group)
-{
-    group_monitor_hurry(group->groups->log->work->monitor);
 }
 
 void group_note_deleted(struct group *group, const char *topic, int32_t partition, int64_t offset,

@@ -247,9 +247,6 @@ void group_forget_history(struct group *group);
 void group_describe_history(const struct group *group,
                             struct describe_health_response_rebalance *to);
 
-/* Call when members may have new partitions. */
-void group_note_assignment(const struct group *group);
-
 /* Returns true if the last member that departed did not end in an orderly way. */
 bool group_member_has_failed(const struct group *group);
 
@@ -259,6 +256,10 @@ void group_note_deleted(struct group *group, const char *topic, int32_t partitio
 
 /* ---- progress/tracks.c ------------------------------------------------------------------------*/
 
+/* Call when members may have new partitions. */
+void tracks_note_assignment(struct group *group);
+
+/* Forgets the group's history in all partitions. */
 void tracks_free(struct group *group);
 
 /* ---- offsets.c --------------------------------------------------------------------------------*/

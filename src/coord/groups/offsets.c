@@ -211,6 +211,9 @@ void offsets_apply(struct groups *groups, const struct coord_record *record)
         if (group != NULL) {
             pending_remove(group, key.topic, key.partition);
             remove_offset(group, offsets_find_topic(group, key.topic), key.partition);
+            if (group->kind->n_members(group) == 0) {
+                tracks_free(group); /* or the partition could seem never to have had a commit */
+            }
         }
         return;
     }

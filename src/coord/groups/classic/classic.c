@@ -36,7 +36,7 @@ void classic_move(struct classic_group *group, enum group_state state)
     group->state_since_ms = loop_wall_ms(group->groups->log->loop);
     classic_check_invariants(group);
     if (state == GROUP_STABLE) {
-        group_note_assignment(group->base);
+        tracks_note_assignment(group->base);
     }
 }
 

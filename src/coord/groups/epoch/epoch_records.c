@@ -135,8 +135,8 @@ static void epoch_apply_to_member(const struct epoch_record_row *row, struct epo
     }
     r->member = member;
     row->apply(r);
-    if (r->type == RECORD_CURRENT && groups->is_serving) {
-        group_note_assignment(r->group->base);
+    if (r->type == RECORD_CURRENT && r->hash != 0 && groups->is_serving) {
+        tracks_note_assignment(r->group->base);
     }
     if ((is_join || is_change) && r->hash != 0) {
         epoch_member_note_change(member, is_join ? CAUSE_JOINED : CAUSE_RESUBSCRIBED);

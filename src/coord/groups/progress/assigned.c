@@ -9,7 +9,6 @@
 enum { ASSIGNED_MAX = 50000 };
 
 struct assigned_walk {
-    struct group_survey *survey;
     struct group *group;
     assigned_visit *visit;
     const struct image *image;
@@ -22,7 +21,7 @@ static void assigned_take(struct assigned_walk *walk, int32_t partition)
     walk->at.partition = partition;
     if (walk->n++ < ASSIGNED_MAX && walk->at.topic != NULL && partition >= 0 &&
         partition < walk->at.topic->n_partitions) {
-        walk->visit(walk->survey, walk->group, &walk->at);
+        walk->visit(walk->group, &walk->at);
     }
 }
 
@@ -70,9 +69,9 @@ static void assigned_of_streams(struct assigned_walk *walk, const struct tasks *
     }
 }
 
-void assigned_each(struct group_survey *survey, struct group *group, assigned_visit *visit)
+size_t assigned_each(struct group *group, assigned_visit *visit)
 {
-    struct assigned_walk walk = { survey, group, visit, .image = coord_image(group->groups->log) };
+    struct assigned_walk walk = { group, visit, .image = coord_image(group->groups->log) };
     enum group_type type = group->kind->type;
     if (type == GROUP_CLASSIC && group_is_of_consumers(group)) {
         walk.at.since_ms = group->classic->state_since_ms;
@@ -101,6 +100,6 @@ void assigned_each(struct group_survey *survey, struct group *group, assigned_vi
             }
         }
     }
-    survey->n_listed += walk.n;
-    loop_spend(survey->coord->loop, walk.n / 4 + group->kind->n_members(group) / 4);
+    loop_spend(group->groups->log->loop, (walk.n + group->kind->n_members(group)) / 2);
+    return walk.n;
 }

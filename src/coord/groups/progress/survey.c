@@ -3,7 +3,6 @@
 
 #include <chronik/coord/fetch_runs.h>
 #include <chronik/coord/question.h> /* generated from src/coord/schema/question.api */
-#include <chronik/io/cidr.h>
 #include <chronik/meta/features.h>
 #include <chronik/meta/mirror.h>
 #include <chronik/replica/mirrored.h>
@@ -175,45 +174,24 @@ static struct survey_reader *survey_reader_of(const struct group_survey *survey,
     return node != NULL ? container_of(node, struct survey_reader, node) : NULL;
 }
 
-/* A member's host is "/" and its address. */
-static uint64_t survey_reader_key(const struct assigned_partition *assigned)
-{
-    struct text host = assigned->client_host;
-    struct cidr address = { 0 };
-    text_cut(&host, '/');
-    cidr_parse(host, &address);
-    return fetch_run_key(assigned->client_id, address.ip, &assigned->topic->id,
-                         assigned->partition);
-}
-
-static void survey_want_assigned(struct group_survey *survey, struct group *group,
-                                 const struct assigned_partition *assigned)
-{
-    if (offsets_position(group, assigned->topic, assigned->partition) != NULL) {
-        return;
-    }
-    uint64_t key = survey_reader_key(assigned);
-    survey_want_topic(survey, assigned->topic);
-    if (survey->readers.n < SURVEY_READERS_MAX && survey_reader_of(survey, key) == NULL) {
-        map_insert(&survey->readers, arena_zalloc(&survey->arena, sizeof(struct survey_reader)),
-                   key);
-    }
-}
-
 static void survey_want_group(struct group_survey *survey, struct group *group)
 {
     const struct image *image = meta_image(survey->coord->meta);
     survey->n_offsets += group->n_offsets;
-    survey->n_listed += 1 + group->n_offsets;
+    survey->n_listed += 1 + group->n_offsets + assigned_each(group, tracks_note_uncommitted);
     map_each (node, &group->topics) {
         struct text name = container_of(node, struct offset_topic, node)->name;
         survey_want_topic(survey, image_topic(image, name));
     }
     map_each (node, &group->tracks) {
-        const struct uuid *id = &container_of(node, struct track, node)->topic_id;
-        survey_want_topic(survey, image_topic_by_id(image, id));
+        const struct track *track = container_of(node, struct track, node);
+        survey_want_topic(survey, image_topic_by_id(image, &track->topic_id));
+        if (track->reader != 0 && survey->readers.n < SURVEY_READERS_MAX &&
+            survey_reader_of(survey, track->reader) == NULL) {
+            struct survey_reader *reader = arena_zalloc(&survey->arena, sizeof *reader);
+            map_insert(&survey->readers, &reader->node, track->reader);
+        }
     }
-    assigned_each(survey, group, survey_want_assigned);
     loop_spend(survey->coord->loop, 1 + (group->topics.n + group->tracks.n) / 2);
 }
 
@@ -389,12 +367,11 @@ int64_t survey_get_log(const struct group_survey *survey, const struct image_top
     return known->logs.blocked_at[partition];
 }
 
-int64_t survey_get_fetched(const struct group_survey *survey,
-                           const struct assigned_partition *assigned)
+int64_t survey_get_fetched(const struct group_survey *survey, const struct track *track)
 {
-    const struct survey_reader *reader = survey_reader_of(survey, survey_reader_key(assigned));
+    const struct survey_reader *reader = survey_reader_of(survey, track->reader);
     /* Both times are rounded to milliseconds. */
-    return reader != NULL && reader->since_ms + 1 >= assigned->since_ms ? reader->fetched : 0;
+    return reader != NULL && reader->since_ms + 1 >= track->assigned_ms ? reader->fetched : 0;
 }
 
 void group_survey_start(struct group_survey *survey)

@@ -18,7 +18,7 @@ struct track_step {
     int64_t ms, lag, end;
 };
 
-/* A group's history in one partition (tracks.c). Times are loop times. */
+/* A group's history in one partition (tracks.c). Times are loop times, unless noted. */
 struct track {
     struct map_node node;
     struct uuid topic_id;
@@ -30,6 +30,10 @@ struct track {
     int64_t seen_ms, attended_ms;
     int64_t waiting, waited_ms, rewound_ms; /* as in struct progress_facts */
     struct track_step rise, step;
+
+    /* By the wall clock: the member's assignment, and when it was last known to hold. */
+    int64_t assigned_ms, owned_ms;
+    uint64_t reader; /* that member's fetch_run_key(); 0: the partition has a commit */
 };
 
 /* ---- assigned.c -------------------------------------------------------------------------------*/
@@ -41,11 +45,16 @@ struct assigned_partition {
     int64_t since_ms;                   /* wall-clock time of the group's last assignment */
 };
 
-typedef void assigned_visit(struct group_survey *survey, struct group *group,
-                            const struct assigned_partition *assigned);
+typedef void assigned_visit(struct group *group, const struct assigned_partition *assigned);
 
-/* Visits the existing partitions that the members have, unless the group is a share group. */
-void assigned_each(struct group_survey *survey, struct group *group, assigned_visit *visit);
+/* Visits the existing partitions that the members have, unless the group is a share group. Returns
+ * the number of items that it has read. */
+size_t assigned_each(struct group *group, assigned_visit *visit);
+
+/* ---- tracks.c ---------------------------------------------------------------------------------*/
+
+/* Gives the partition a track if it has no commit. */
+void tracks_note_uncommitted(struct group *group, const struct assigned_partition *assigned);
 
 /* ---- survey.c ---------------------------------------------------------------------------------*/
 
@@ -55,13 +64,12 @@ int64_t survey_get_log(const struct group_survey *survey, const struct image_top
                        int32_t partition, struct progress_facts *facts);
 
 /* Returns the number of records that the member has fetched since the assignment. */
-int64_t survey_get_fetched(const struct group_survey *survey,
-                           const struct assigned_partition *assigned);
+int64_t survey_get_fetched(const struct group_survey *survey, const struct track *track);
 
-/* Returns true if the offset was committed within the last step. */
-static inline bool survey_is_recent(const struct group_survey *survey, int64_t committed_ms)
+/* Returns true if the wall-clock time lies within the last step. */
+static inline bool survey_is_recent(const struct group_survey *survey, int64_t ms)
 {
-    return committed_ms > survey->began_ms - survey->limit_ms / STEPS_PER_LIMIT;
+    return ms > survey->began_ms - survey->limit_ms / STEPS_PER_LIMIT;
 }
 
 #endif

@@ -5,6 +5,9 @@
  * in the log, and use only memory that committed offsets are far from needing. */
 #include "survey.h"
 
+#include <chronik/coord/fetch_runs.h>
+#include <chronik/io/cidr.h>
+
 enum { RISES_MIN = 3 }; /* fewer may be a single burst of records */
 
 struct track_key {
@@ -63,19 +66,56 @@ void tracks_free(struct group *group)
     map_release(&group->tracks);
 }
 
+static void tracks_note_assigned(struct group *group, const struct assigned_partition *assigned)
+{
+    const struct committed *c = offsets_position(group, assigned->topic, assigned->partition);
+    struct track *track = track_get(group, assigned->topic, assigned->partition, true);
+    if (track == NULL) {
+        return;
+    }
+    track->owned_ms = loop_wall_ms(group->groups->log->loop);
+    track->assigned_ms = assigned->since_ms;
+    if (c == NULL) {
+        struct text host = assigned->client_host; /* "/" and an address */
+        struct cidr address = { 0 };
+        text_cut(&host, '/');
+        cidr_parse(host, &address);
+        track->reader = fetch_run_key(assigned->client_id, address.ip, &assigned->topic->id,
+                                      assigned->partition);
+    }
+}
+
+void tracks_note_uncommitted(struct group *group, const struct assigned_partition *assigned)
+{
+    if (offsets_position(group, assigned->topic, assigned->partition) == NULL) {
+        tracks_note_assigned(group, assigned);
+    }
+}
+
+/* A group's only member may fail at once, and leave before any survey has seen its partitions. */
+void tracks_note_assignment(struct group *group)
+{
+    struct group_monitor *monitor = group->groups->log->work->monitor;
+    if (monitor != NULL && group->kind->n_members(group) == 1) {
+        assigned_each(group, tracks_note_assigned);
+    }
+    group_monitor_hurry(monitor);
+}
+
 /* Returns true if a consumer should be reading the partition: a member subscribes to the topic, a
- * consumer without membership commits, or the last member was stuck or failed while records
- * waited. */
+ * consumer has recently had or committed the partition, or the last member was stuck or failed
+ * while records waited. */
 static bool track_is_attended(const struct group_survey *survey, const struct group *group,
                               const struct image_topic *topic, const struct committed *c,
                               const struct track *track)
 {
     if (group->kind->n_members(group) > 0) {
-        return (track != NULL && track->attended_ms == survey->now_ms) ||
+        return (track != NULL && track->owned_ms >= survey->began_ms) ||
                group->kind->subscribes(group, text_of(topic->name));
     }
     int64_t waited_ms = track != NULL ? track->waited_ms : 0;
     return (c != NULL && survey_is_recent(survey, c->committed_ms)) ||
+           (track != NULL && survey_is_recent(survey, track->owned_ms)) ||
            waited_ms >= survey->limit_ms / 2 || (waited_ms > 0 && group_member_has_failed(group));
 }
 
@@ -118,8 +158,25 @@ static void track_observe(struct track *track, const struct group_survey *survey
         track->rewound_ms += elapsed_ms;
     }
     track->committed = facts->committed;
+    track->reader = facts->committed < 0 ? track->reader : 0;
     track->seen_ms = survey->now_ms;
     track->waits = waits;
+}
+
+/* Returns the records that have arrived or were fetched since a partition without a commit was
+ * assigned. */
+static int64_t track_count_waiting(struct track *track, const struct group_survey *survey,
+                                   const struct progress_facts *facts)
+{
+    if (track->assigned_end < 0) {
+        track->assigned_end = facts->end;
+    }
+    if (facts->records_end > facts->start) {
+        int64_t arrived = facts->records_end - track->assigned_end;
+        track->waiting =
+            max_i64(track->waiting, max_i64(arrived, survey_get_fetched(survey, track)));
+    }
+    return facts->end >= 0 || track->waiting > 0 ? track->waiting : -1;
 }
 
 static void track_get_history(const struct track *track, const struct group_survey *survey,
@@ -157,10 +214,7 @@ static void tracks_judge(struct group_survey *survey, struct group *group,
         /* The end may have been read before the commit arrived. */
         facts.may_lead |= c->committed_ms >= survey->began_ms;
     } else {
-        if (track->assigned_end >= 0) {
-            track->waiting = max_i64(track->waiting, facts.records_end - track->assigned_end);
-        }
-        facts.waiting = track->waiting;
+        facts.waiting = track_count_waiting(track, survey, &facts);
     }
     bool has_unread = progress_judge(&facts).has_unread;
     bool is_attended =
@@ -180,7 +234,8 @@ static void tracks_judge(struct group_survey *survey, struct group *group,
     }
     if (track != NULL) {
         track_get_history(track, survey, &facts);
-    } else if (c == NULL) {
+    }
+    if (c == NULL && (track == NULL || (!has_unread && track->owned_ms < survey->began_ms))) {
         return;
     }
     struct progress_verdict verdict = progress_judge(&facts);
@@ -197,25 +252,6 @@ static void tracks_judge(struct group_survey *survey, struct group *group,
         (struct survey_position){ topic, partition, c != NULL ? c->moved_ms : -1, facts, verdict };
 }
 
-static void tracks_note_assigned(struct group_survey *survey, struct group *group,
-                                 const struct assigned_partition *assigned)
-{
-    struct progress_facts facts = PROGRESS_NO_FACTS;
-    if (offsets_position(group, assigned->topic, assigned->partition) != NULL) {
-        return;
-    }
-    survey_get_log(survey, assigned->topic, assigned->partition, &facts);
-    struct track *track = track_get(group, assigned->topic, assigned->partition, true);
-    if (track == NULL) {
-        return;
-    }
-    track->attended_ms = survey->now_ms;
-    track->assigned_end = track->assigned_end >= 0 ? track->assigned_end : facts.end;
-    if (facts.records_end > facts.start) {
-        track->waiting = max_i64(track->waiting, survey_get_fetched(survey, assigned));
-    }
-}
-
 static int tracks_compare_positions(const void *a, const void *b)
 {
     const struct survey_position *first = a, *second = b;
@@ -227,7 +263,6 @@ void group_survey_judge(struct group_survey *survey, struct group *group)
 {
     const struct image *image = coord_image(group->groups->log);
     survey->n_positions = 0;
-    assigned_each(survey, group, tracks_note_assigned);
     map_each (topic_node, &group->topics) {
         const struct offset_topic *offsets = container_of(topic_node, struct offset_topic, node);
         const struct image_topic *topic = image_topic(image, offsets->name);
@@ -245,7 +280,7 @@ void group_survey_judge(struct group_survey *survey, struct group *group)
         if (topic != NULL && offsets_position(group, topic, track->partition) != NULL) {
             continue;
         }
-        if (topic == NULL || track->committed >= 0) { /* the topic or the offset was deleted */
+        if (topic == NULL || track->reader == 0) { /* the topic or the offset was deleted */
             track_free(group, track);
         } else {
             tracks_judge(survey, group, topic, track->partition, NULL);

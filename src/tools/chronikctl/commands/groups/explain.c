@@ -33,8 +33,11 @@ void explain_verdict(const struct group *group, const struct group_position *p, 
     if (state == PROGRESS_NEVER_COMMITTED) {
         buf_printf(out, "%.*s has never committed in %.*s-%d", TEXT_ARG(group->id),
                    TEXT_ARG(p->topic), p->partition);
-        explain_put_records(", where it has had ", p->verdict.at_least, out);
-        explain_put_time(" to read for at least ", f->waited_ms, "", out);
+        explain_put_records(", where ", p->verdict.at_least, out);
+        buf_printf(out, " arrived or %s fetched", p->verdict.at_least == 1 ? "was" : "were");
+        if (f->waited_ms >= 1000) {
+            explain_put_time(" in the last ", f->waited_ms, "", out);
+        }
         return;
     }
     buf_printf(out, "%.*s %s at offset %lld of %.*s-%d", TEXT_ARG(group->id),
@@ -103,42 +106,61 @@ struct text explain_position(struct ctl *ctl, const struct group *group,
     return explain_keep(ctl, &out);
 }
 
+/* The skip names an offset, so that a repeated command skips no further record. */
+static struct remedy explain_skip(struct arena *arena, const struct group_position *p,
+                                  struct problem_subject at, const char *live)
+{
+    at.end = max_i64(p->commit->next_record, p->commit->offset);
+    struct remedy look = remedy_format("To look at the next record: `chronikctl consume {topics} "
+                                       "--partition {node} --offset {end} --number 1`",
+                                       &at, 1, arena);
+    at.end += at.end < INT64_MAX;
+    struct text skip = arena_printf(arena,
+                                    "If the consumer fails on that record, skip it: `chronikctl "
+                                    "group seek {value} --topic {path}:{node} --to {end}%s`",
+                                    live);
+    return remedy_join(look, "\n", remedy_format(skip.data, &at, 1, arena), arena);
+}
+
 struct remedy explain_next_step(struct ctl *ctl, const struct group *group,
                                 const struct group_position *p)
 {
     struct arena *arena = &ctl->admin.arena;
-    const struct progress_facts *f = &p->facts;
-    struct problem_subject at = {
+    const struct problem_subject at = {
         .node = p->partition, .topic = p->topic, .path = p->topic, .value = group->id
     };
-    bool stands = f->limit_ms > 0 && f->waited_ms >= f->limit_ms / EXPLAIN_STANDING_DIVISOR;
-    const char *pattern = "";
-    if (p->verdict.state == PROGRESS_BEYOND_END) {
-        pattern = "For the remedy, run: `chronikctl status`";
-    } else if (p->verdict.state == PROGRESS_BELOW_START) {
-        pattern = "With auto.offset.reset=latest, a consumer skips the remaining records too. To "
-                  "read them: `chronikctl group seek {value} --topic {path}:{node} --to earliest`";
-    } else if (p->verdict.state == PROGRESS_FALLING_BEHIND) {
+    /* A consumer that keeps restarting is not always a member. */
+    bool is_live = (group->n_members > 0 || p->facts.waited_ms > 0) &&
+                   (text_is(group->type, "classic") || text_is(group->type, "consumer"));
+    const char *pattern = "", *live = is_live ? "" /*LIVE*/ : "";
+    switch (p->verdict.state) {
+    case PROGRESS_BEYOND_END:
+        return remedy_format("For the remedy, run: `chronikctl status`", &at, 1, arena);
+    case PROGRESS_BELOW_START:
+        pattern = arena_printf(arena,
+                               "With auto.offset.reset=latest, a consumer skips the remaining "
+                               "records too. To read them: `chronikctl group seek {value} --topic "
+                               "{path}:{node} --to earliest%s`",
+                               live)
+                      .data;
+        return remedy_format(pattern, &at, 1, arena);
+    case PROGRESS_FALLING_BEHIND:
         pattern = "Speed up the consumers, or start more of them, up to one for each partition.";
-    } else if (p->verdict.state == PROGRESS_NEVER_COMMITTED && p->verdict.warns) {
-        pattern = "Check that the consumer commits, and that it processes max.poll.records within "
+        return remedy_format(pattern, &at, 1, arena);
+    case PROGRESS_NEVER_COMMITTED:
+        pattern = "Check that the consumer commits, and that it processes each batch within "
                   "max.poll.interval.ms.";
-    } else if (p->commit != NULL && p->verdict.has_unread && stands) {
-        at.end = max_i64(p->commit->next_record, f->committed);
-        struct remedy look =
-            remedy_format("To look at the next record: `chronikctl consume {topics} "
-                          "--partition {node} --offset {end} --number 1`",
-                          &at, 1, arena);
-        at.end += at.end < INT64_MAX;
-        return remedy_join(look, "\n",
-                           remedy_format("To skip that record: `chronikctl group seek {value} "
-                                         "--topic {path}:{node} --to {end}`",
-                                         &at, 1, arena),
-                           arena);
-    } else if (p->verdict.is_expiring) {
+        return remedy_format(p->verdict.warns ? pattern : "", &at, 1, arena);
+    default:
+        break;
+    }
+    if (p->verdict.is_expiring) {
         pattern = "Let the consumers catch up, or raise the topic's retention.";
     }
-    return remedy_format(pattern, &at, 1, arena);
+    struct remedy next = remedy_format(pattern, &at, 1, arena);
+    bool stands = p->verdict.has_unread && p->facts.limit_ms > 0 &&
+                  p->unchanged_ms >= p->facts.limit_ms / EXPLAIN_STANDING_DIVISOR;
+    return stands ? remedy_join(next, "\n", explain_skip(arena, p, at, live), arena) : next;
 }
 
 static void explain_note_position(struct ctl *ctl, const struct group *group,

@@ -59,7 +59,7 @@ public class Habits {
                         Thread.sleep(300);
                         break;
                     }
-                    Thread.sleep(habit.equals("slow") ? 200 : hasRewound ? 50 : 0);
+                    Thread.sleep(habit.equals("slow") ? 400 : hasRewound ? 50 : 0);
                 }
             }
             if (records.isEmpty()) {
