@@ -95,7 +95,7 @@ void connection_refresh(struct api_connection *connection, const struct request 
     if (client_id.data != NULL && !text_equal(client_id, text_of(connection->client_id))) {
         free(connection->client_id);
         connection->client_id = text_dup(client_id);
-        connection->identity = 0;
+        connection->identity = connection->reader = 0;
     }
     if (request->entry->wire == &wire_api_versions) { /* it names the software */
         connection->identity = 0;

@@ -70,6 +70,7 @@ struct api_connection {
     struct traffic_window traffic;
     struct topic_set written, read;
     uint64_t identity; /* of recent_identity(); 0: not computed since a name has changed */
+    uint64_t reader;   /* of fetch_run_client(); 0 likewise */
     uint64_t poll_ns, poll_place; /* see connection_poll_cursor() */
     struct rewinds rewinds;
     struct reroute_mark reroute;

@@ -19,13 +19,17 @@ struct fetch_run {
     uint64_t began_ns;
 };
 
-/* Returns the same key on every node. `ip` is that of a struct net_address. */
-static inline uint64_t fetch_run_key(struct text client_id, const uint8_t ip[16],
-                                     const struct uuid *topic_id, int32_t partition)
+/* Returns the same hash on every node, and never 0. `ip` is that of a struct net_address. */
+static inline uint64_t fetch_run_client(struct text client_id, const uint8_t ip[16])
 {
-    uint64_t seed = load_be64(ip) + 3 * load_be64(ip + 8) + load_be64(topic_id->bytes + 8) +
-                    ((uint64_t)(uint32_t)partition << 40);
-    return hash_bytes(seed, client_id.data, client_id.len) | UINT64_C(1) << 63;
+    return hash_bytes(hash_bytes(0, ip, 16), client_id.data, client_id.len) | 1;
+}
+
+/* Topic ids are random, so a sum mixes well enough. */
+static inline uint64_t fetch_run_key(uint64_t client, const struct uuid *topic_id,
+                                     int32_t partition)
+{
+    return client + load_be64(topic_id->bytes + 8) + (uint32_t)partition;
 }
 
 /* Notes that the records [offset, next) were sent. */

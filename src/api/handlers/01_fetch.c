@@ -236,6 +236,21 @@ static void fetch_request_note_refusal(const struct request *request,
     connection_note_refusal(request, topic != NULL ? &topic->id : &UUID_ZERO, error);
 }
 
+static void fetch_request_note_run(const struct request *request, const struct fetch_entry *entry,
+                                   const struct partition *p)
+{
+    struct api_connection *connection = request_connection(request);
+    struct fetch_run *runs = request->api->coord->fetch_runs;
+    if (connection == NULL || runs == NULL) {
+        return;
+    }
+    if (connection->reader == 0) {
+        connection->reader = fetch_run_client(request->header.client_id, request->peer->ip);
+    }
+    fetch_runs_note(runs, fetch_run_key(connection->reader, &p->topic->id, p->index), entry->offset,
+                    entry->next, request->received_ns);
+}
+
 static void fetch_request_fill_partition(struct request *request, struct fetch_entry *entry,
                                          struct fetch_response_partition *out)
 {
@@ -289,12 +304,7 @@ static void fetch_request_fill_partition(struct request *request, struct fetch_e
     if (fetch_request_wants_committed(request)) {
         fill_aborted(request, entry, out);
     }
-    if (request->api->coord->fetch_runs != NULL) {
-        uint64_t key =
-            fetch_run_key(request->header.client_id, request->peer->ip, &p->topic->id, p->index);
-        fetch_runs_note(request->api->coord->fetch_runs, key, entry->offset, entry->next,
-                        request->received_ns);
-    }
+    fetch_request_note_run(request, entry, p);
     p->topic->traffic.bytes_out += entry->batches.len;
     p->topic->traffic.fetch_requests++;
     out->records.chain = request_chain(request);

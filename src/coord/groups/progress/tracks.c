@@ -80,8 +80,8 @@ static void tracks_note_assigned(struct group *group, const struct assigned_part
         struct cidr address = { 0 };
         text_cut(&host, '/');
         cidr_parse(host, &address);
-        track->reader = fetch_run_key(assigned->client_id, address.ip, &assigned->topic->id,
-                                      assigned->partition);
+        track->reader = fetch_run_key(fetch_run_client(assigned->client_id, address.ip),
+                                      &assigned->topic->id, assigned->partition);
     }
 }
 
