@@ -244,6 +244,7 @@ static void groups_read_offsets(struct admin *admin, const struct topics *topics
                           error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
                           error == KAFKA_NOT_COORDINATOR;
     group->error = (int16_t)(is_unavailable ? error : KAFKA_NONE);
+    group->is_unanswered = response == NULL;
     for (int32_t t = 0; response != NULL && t < response->n_topics; t++) {
         const struct offset_fetch_response_topic *topic = &response->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
@@ -331,6 +332,7 @@ static void groups_read_classic(struct admin *admin, const struct groups *groups
             continue; /* the group is missing, or of another type */
         }
         group->state = from->group_state;
+        group->protocol = from->protocol_type;
         group->assignor = from->protocol_data;
         group->type = group->type.len > 0 ? group->type : text_of("classic");
         group->members = admin_items(admin, from->n_members, group_member);

@@ -52,6 +52,7 @@ struct group {
     struct text assignor;          /* empty: none */
     int32_t epoch, assigned_epoch; /* -1: the group is a classic one */
     int16_t error;                 /* why its coordinator is unavailable; else KAFKA_NONE */
+    bool is_unanswered;            /* with that error: no response came */
     struct group_member *members;
     int32_t n_members; /* -1: its coordinator does not know the group */
     struct group_commit *commits;

@@ -131,8 +131,9 @@ struct remedy explain_next_step(struct ctl *ctl, const struct group *group,
     };
     /* A consumer that keeps restarting is not always a member. */
     bool is_live = (group->n_members > 0 || p->facts.waited_ms > 0) &&
-                   (text_is(group->type, "classic") || text_is(group->type, "consumer"));
-    const char *pattern = "", *live = is_live ? "" /*LIVE*/ : "";
+                   (text_is(group->type, "consumer") ||
+                    (text_is(group->type, "classic") && text_is(group->protocol, "consumer")));
+    const char *pattern = "", *live = is_live ? " --live" : "";
     switch (p->verdict.state) {
     case PROGRESS_BEYOND_END:
         return remedy_format("For the remedy, run: `chronikctl status`", &at, 1, arena);

@@ -9,7 +9,11 @@ static bool groups_refuse_unavailable(struct ctl *ctl, const struct group *group
 {
     if (group->error != KAFKA_NONE) {
         ctl_refused(ctl, "group", group->id, group->error,
-                    text_of("its coordinator is unavailable; see chronikctl status"));
+                    group->is_unanswered
+                        ? arena_printf(&ctl->admin.arena,
+                                       "no response came from its coordinator, node %d",
+                                       group->node)
+                        : text_of("its coordinator is unavailable; see chronikctl status"));
     }
     return group->error != KAFKA_NONE;
 }
