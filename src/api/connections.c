@@ -97,9 +97,6 @@ void connection_refresh(struct api_connection *connection, const struct request 
         connection->client_id = text_dup(client_id);
         connection->identity = connection->reader = 0;
     }
-    if (request->entry->wire == &wire_api_versions) { /* it names the software */
-        connection->identity = 0;
-    }
     if (connection_is_hammering(connection, now_ns) && list_empty(&connection->busy)) {
         list_push_back(&request->api->connections.busy, &connection->busy);
     }
@@ -195,30 +192,35 @@ void connection_note_write(const struct request *request, const struct uuid *top
     row->written_bytes += len;
 }
 
+/* The slow path of connection_note_read(). Returns NULL if there is nothing to note. */
+__attribute__((noinline)) static struct recent_row *
+connection_find_read_row(const struct request *request, const struct uuid *topic_id, size_t len)
+{
+    struct api_connection *connection = request_connection(request);
+    if (!topic_set_add(&connection->read, topic_id) && len == 0) {
+        return NULL;
+    }
+    return connection->read_row = connection_row(request, RECENT_USES, topic_id);
+}
+
 void connection_note_read(const struct request *request, struct topic_replicas *topic, size_t len)
 {
     struct api_connection *connection = request_connection(request);
-    topic->traffic.read_ns = loop_now_ns(request->api->loop);
+    struct recent_part *uses = &request->api->connections.recent.parts[RECENT_USES];
+    uint64_t now_ns = topic->traffic.read_ns = loop_now_ns(request->api->loop);
     if (connection == NULL) {
         return;
     }
     connection->traffic.current.data_ops += len > 0;
-    if (topic_set_add(&connection->read, &topic->id) || len > 0) {
-        struct recent_row *row = connection_row(request, RECENT_USES, &topic->id);
-        row->read_ns = row->seen_ns;
-        row->read_bytes += len;
+    struct recent_row *row = connection->read_row;
+    if (recent_keeps(uses, connection->read_row_ns) && row->identity == connection->identity &&
+        uuid_equal(&row->topic_id, &topic->id)) {
+        recent_mark_seen(uses, row, now_ns);
+    } else if ((row = connection_find_read_row(request, &topic->id, len)) == NULL) {
+        return;
     }
-}
-
-uint64_t *connection_poll_cursor(const struct request *request)
-{
-    struct api_connection *connection = request_connection(request);
-    uint64_t now_ns = loop_now_ns(request->api->loop);
-    if (connection == NULL || now_ns < connection->poll_ns) {
-        return NULL;
-    }
-    connection->poll_ns = now_ns + TRAFFIC_WINDOW_NS;
-    return &connection->poll_place;
+    row->read_ns = connection->read_row_ns = now_ns;
+    row->read_bytes += len;
 }
 
 void connection_note_poll(struct request *request, const struct uuid *topic_id)

@@ -88,8 +88,7 @@ struct recent_row *recent_touch(struct recent *recent, enum recent_kind kind, ui
 {
     struct recent_row *row = recent_find(&recent->parts[kind], identity, topic_id);
     if (row != NULL) {
-        row->seen_ns = now_ns;
-        map_move_to_back(&recent->parts[kind].rows, &row->node);
+        recent_mark_seen(&recent->parts[kind], row, now_ns);
     }
     return row;
 }
@@ -122,7 +121,7 @@ struct recent_row *recent_add(struct recent *recent, enum recent_kind kind,
         check(part->rows.n > 0);
         struct recent_row *oldest = container_of(map_first(&part->rows), struct recent_row, node);
         part->bytes -= recent_row_size(kind, recent_names_len(oldest)) + RECENT_OVERHEAD;
-        part->forgotten_ns = oldest->seen_ns;
+        part->forgotten_ns = max_u64(part->forgotten_ns, oldest->seen_ns);
         map_remove(&part->rows, &oldest->node);
         free(oldest);
     }

@@ -71,6 +71,8 @@ struct api_connection {
     struct topic_set written, read;
     uint64_t identity; /* of recent_identity(); 0: not computed since a name has changed */
     uint64_t reader;   /* of fetch_run_client(); 0 likewise */
+    struct recent_row *read_row;  /* of the topic that was read last; it may have been freed */
+    uint64_t read_row_ns;         /* the time of that read, for recent_keeps(); 0: none */
     uint64_t poll_ns, poll_place; /* see connection_poll_cursor() */
     struct rewinds rewinds;
     struct reroute_mark reroute;
@@ -159,7 +161,17 @@ void connection_note_read(const struct request *request, struct topic_replicas *
  * in a traffic window, this function therefore returns a cursor for map_scan(), and otherwise NULL.
  * The caller passes the session's next CONNECTION_POLLED_MAX partitions to connection_note_poll(),
  * and resets the cursor at the end. */
-uint64_t *connection_poll_cursor(const struct request *request);
+static inline uint64_t *connection_poll_cursor(const struct request *request)
+{
+    struct api_connection *connection = request_connection(request);
+    if (connection == NULL || request->received_ns < connection->poll_ns) {
+        return NULL;
+    }
+    connection->poll_ns = request->received_ns + TRAFFIC_WINDOW_NS;
+    return &connection->poll_place;
+}
+
+/* Notes that the request's client waits for records of the topic, if the client may read it. */
 void connection_note_poll(struct request *request, const struct uuid *topic_id);
 
 /* A Produce or Fetch request is refused for a topic, whose id is zero if it does not exist. */

@@ -68,8 +68,21 @@ void recent_release(struct recent *recent);
  * hash, so that its requests find their rows without reading any name. */
 uint64_t recent_identity(const struct recent *recent, const struct recent_client *client);
 
+/* Returns true if the part still has every row that was marked as seen at that time. */
+static inline bool recent_keeps(const struct recent_part *part, uint64_t seen_ns)
+{
+    return seen_ns > part->forgotten_ns;
+}
+
+static inline void recent_mark_seen(struct recent_part *part, struct recent_row *row,
+                                    uint64_t now_ns)
+{
+    row->seen_ns = now_ns;
+    map_move_to_back(&part->rows, &row->node);
+}
+
 /* Returns the row after marking it as seen now, or NULL. Like the result of recent_add(), the
- * pointer is valid until the next row is added. */
+ * pointer is valid while recent_keeps() holds. */
 struct recent_row *recent_touch(struct recent *recent, enum recent_kind kind, uint64_t identity,
                                 const struct uuid *topic_id, uint64_t now_ns);
 

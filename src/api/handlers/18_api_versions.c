@@ -118,6 +118,7 @@ static void note_software(struct request *request)
                                            in->client_software_version);
     if (request->header.api_version >= 3) {
         enum { SHOWN = 100 };
+        request_connection(request)->identity = 0;
         free(request->login->software);
         request->login->software =
             mem_sprintf("%.*s %.*s", TEXT_ARG(text_head(in->client_software_name, SHOWN)),
