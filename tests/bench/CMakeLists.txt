@@ -32,6 +32,8 @@ chronik_run(bench/smoke ${CMAKE_CURRENT_SOURCE_DIR}/smoke ${CMAKE_CURRENT_BINARY
 set(build --build ${PROJECT_BINARY_DIR})
 chronik_run(bench/published ${CMAKE_CURRENT_SOURCE_DIR}/compare --publish check)
 chronik_run(bench/report_test ${CMAKE_CURRENT_SOURCE_DIR}/report_test ${build})
+chronik_run(bench/client_ids ${CMAKE_CURRENT_SOURCE_DIR}/client_ids memory --ids 1000
+            --binary $<TARGET_FILE:chronikd>)
 chronik_run(bench/scale ${CMAKE_CURRENT_SOURCE_DIR}/scale reading --small ${build})
 chronik_run(bench/compaction ${CMAKE_CURRENT_SOURCE_DIR}/compaction.py --megabytes 70 --runs 1
             --ms 1000 ${build})

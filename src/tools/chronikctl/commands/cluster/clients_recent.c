@@ -48,6 +48,7 @@ static void sightings_put_connection(const struct describe_connections_response_
                                   .user = c->user,
                                   .host = c->host,
                                   .has_password = c->has_password,
+                                  .topic = text_of(""),
                                   .seen_age_ms = c->idle_ms,
                                   .write_age_ms = -1,
                                   .read_age_ms = -1,
