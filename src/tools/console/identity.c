@@ -84,7 +84,9 @@ bool public_profile_read(struct shell *shell, struct public_profile *ret_profile
         .is_read_only = shell->admin->is_read_only,
         .timeout_ms = shell->timeout_ms,
     };
-    sasl_mechanism_find(profile_setting(shell, "sasl.mechanism"), &profile.mechanism);
+    if (!sasl_mechanism_find(profile_setting(shell, "sasl.mechanism"), &profile.mechanism)) {
+        sasl_mechanism_find(profile_setting(shell, "sasl.mechanisms"), &profile.mechanism);
+    }
     if (!public_profile_read_trusted(shell, shell->trust,
                                      &profile.trust[TLS_TRUSTSTORE_CERTIFICATES]) ||
         !public_profile_read_registry(shell, &profile)) {

@@ -6,8 +6,8 @@
  *   names               [topic, partitions, replicas, offline, under-replicated, internal]
  *   groups              [group, state, type]
  *   subjects            [subject] of the schema registry
- *   lags GROUP…         [group, lag, topics]; null: not known
- *   readers TOPIC       [group, state, lag] of the groups that have offsets of it
+ *   lags GROUP…         [group, lag, topics, verdict, warning]; null or "": not known, or none
+ *   readers TOPIC       [group, state, lag, verdict, warning] of the groups that read it
  *   times TOPIC TIME…   [time, [offset of each partition]]: of the first record from that time on,
  *                       in ms since 1970; null: not known, -1: there is none. -1 asks for the end,
  *                       -2 for the start
@@ -128,6 +128,24 @@ static void query_groups(struct shell *shell, size_t n_words, char *const *words
     }
 }
 
+static void query_put_lag(struct json_writer *w, const struct group *group)
+{
+    if (group_lag(group) < 0) {
+        json_put_null(w, NULL);
+    } else {
+        json_put_int(w, NULL, group_lag(group));
+    }
+}
+
+static void query_end_with_verdict(struct shell *shell, struct json_writer *w,
+                                   const struct group *group)
+{
+    json_put_text(w, NULL, group_verdict(group));
+    json_put_text(w, NULL, group_warning(shell->admin, group));
+    json_end_array(w);
+    json_end_line(w);
+}
+
 /* For the groups in sight: `group describe` would also read a batch of each partition. */
 static void query_lags(struct shell *shell, size_t n_words, char *const *words)
 {
@@ -141,28 +159,21 @@ static void query_lags(struct shell *shell, size_t n_words, char *const *words)
     groups_judge(shell->admin, &topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
-        struct text last = TEXT_NULL; /* the offsets are sorted by topic */
-        int64_t lag = group_lag(group), n_topics = 0;
-        for (int32_t k = 0; k < group->n_commits; k++) {
-            const struct group_commit *commit = &group->commits[k];
-            n_topics += !text_equal(last, commit->topic);
-            last = commit->topic;
+        int64_t n_topics = 0;
+        for (size_t k = 0; k < group->n_positions; k++) { /* they are sorted by topic */
+            n_topics +=
+                k == 0 || !text_equal(group->positions[k - 1].topic, group->positions[k].topic);
         }
         struct json_writer w = { .out = &shell->out };
         json_begin_array(&w, NULL);
         json_put_text(&w, NULL, group->id);
-        if (lag < 0) {
-            json_put_null(&w, NULL);
-        } else {
-            json_put_int(&w, NULL, lag);
-        }
+        query_put_lag(&w, group);
         json_put_int(&w, NULL, n_topics);
-        json_end_array(&w);
-        json_end_line(&w);
+        query_end_with_verdict(shell, &w, group);
     }
 }
 
-/* Only the offsets of each group tell whether it reads the topic. */
+/* Only the offsets and the assignment of each group tell whether it reads the topic. */
 static void query_readers(struct shell *shell, size_t n_words, char *const *words)
 {
     struct topics topics;
@@ -180,26 +191,24 @@ static void query_readers(struct shell *shell, size_t n_words, char *const *word
     }
     const struct topics only = { .metadata = topics.metadata, .items = topic, .n = 1 };
     groups_read(shell->admin, &topics, &groups);
+    groups_read_history(shell->admin, &topics, &groups);
     topics_measure(shell->admin, &only);
+    groups_judge_measured(shell->admin, &topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
-        const struct group *group = &groups.items[i];
-        int64_t lag = 0;
-        bool reads = false;
-        for (int32_t k = 0; k < group->n_commits; k++) {
-            const struct group_commit *commit = &group->commits[k];
-            if (text_is(commit->topic, words[0])) {
-                reads = true;
-                lag += max_i64(0, group_partition_lag(&topics, commit));
+        struct group group = groups.items[i]; /* keeps only the positions in the topic */
+        group.n_positions = 0;
+        for (size_t k = 0; k < groups.items[i].n_positions; k++) {
+            if (text_is(group.positions[k].topic, words[0])) {
+                group.positions[group.n_positions++] = group.positions[k];
             }
         }
-        if (reads) {
+        if (group.n_positions > 0) {
             struct json_writer w = { .out = &shell->out };
             json_begin_array(&w, NULL);
-            json_put_text(&w, NULL, group->id);
-            json_put_text(&w, NULL, group->state);
-            json_put_int(&w, NULL, lag);
-            json_end_array(&w);
-            json_end_line(&w);
+            json_put_text(&w, NULL, group.id);
+            json_put_text(&w, NULL, group.state);
+            query_put_lag(&w, &group);
+            query_end_with_verdict(shell, &w, &group);
         }
     }
 }

@@ -96,7 +96,8 @@ function input(field: Field): HTMLElement {
         return h("textarea", { ...common, rows: field.rows ?? 3 }, field.value ?? "");
     }
     if (field.kind === "check") {
-        return h("input", { ...common, type: "checkbox", required: false });
+        const checked = Boolean(field.value);
+        return h("input", { ...common, type: "checkbox", required: false, checked });
     }
     return h("input", {
         ...common,

@@ -3,31 +3,41 @@
 
 import { ask, askEach, Failure, repeat } from "./ask";
 import { browse } from "./browse";
-import { change } from "./change";
+import { Change, change, prefilled } from "./change";
 import { line, meter, spark } from "./chart";
 import { button, Child, h, show, written } from "./dom";
 import { number, plural, short, span } from "./format";
-import { keptLink } from "./kept";
+import { keptLink, LIVE } from "./kept";
 import { Column, empty, List, numbers, table, texts } from "./list";
-import { address, badge, header, Page, problem } from "./page";
+import { address, badge, header, Page, problem, withQuery } from "./page";
 import { queue } from "./queue";
 import { May, rightsOn } from "./rights";
 import { growth, note, samples } from "./samples";
 
 type Group = [string, string, string]; // id, state, type
-type Lag = [string, number | null, number]; // id, lag, topics
+type Verdict = [string | null, string | null]; // the verdict, and what needs attention
+type Lag = [string, number | null, number, ...Verdict]; // id, lag, topics
 
+/** A row of `chronikctl group describe`. */
 interface Commit {
     group: string;
     topic: string;
     partition: number;
-    committed: number;
+    committed: number | null;
     end: number | null;
     lag: number | null;
     behind_ms: number | null;
     client: string | null;
     host: string | null;
     member: string | null;
+    verdict: string | null;
+    warning: string | null;
+    explanation: string | null;
+    commands: string[] | null;
+    rebalanced_ms: number | null; // these four concern the whole group
+    rebalance_reason: string | null;
+    departed_ms: number | null;
+    departure_reason: string | null;
 }
 
 interface Member {
@@ -48,11 +58,26 @@ interface Summary {
     epoch: number | null;
     assignment_epoch: number | null;
     assignor: string | null;
+    lag: number | null;
+    warning: string | null;
+    rebalances: number | null;
 }
+
+const FINDINGS_SHOWN = 5;
 
 export function state(name: string): HTMLElement {
     const kinds: { [state: string]: string } = { stable: "good", empty: "", dead: "bad" };
     return badge(name || "not known", kinds[name.toLowerCase()] ?? "note");
+}
+
+/** Only a warning is coloured, because a quiet partition may rightly have no commit. */
+export function verdicts<T>(of: (row: T) => Verdict | undefined): Column<T> {
+    const cell = (row: T): Child => {
+        const [verdict, warning] = of(row) ?? [null, null];
+        return warning ? badge(warning, "bad") : h("span", { class: "dim" }, verdict || "\u2013");
+    };
+    const order = (row: T): string => (of(row)?.[1] ? "0" : "1") + (of(row)?.[0] ?? "");
+    return { title: "Verdict", cell, order };
 }
 
 export function groups({ root, signal }: Page): void {
@@ -80,6 +105,10 @@ export function groups({ root, signal }: Page): void {
                 order: (group) => growth("lag " + group[0]),
             },
             {
+                ...verdicts<Group>((group) => lags.get(group[0])?.slice(3) as Verdict | undefined),
+                isDetail: true,
+            },
+            {
                 title: "State",
                 kind: "state",
                 cell: (group) => state(group[1]),
@@ -102,7 +131,7 @@ export function groups({ root, signal }: Page): void {
                 const names = rows.map((group) => group[0]);
                 for (const row of await askEach<Lag>(["lags"], names, signal)) {
                     lags.set(row[0], row);
-                    note("lag " + row[0], row[1] ?? 0);
+                    note("lag " + row[0], row[1]);
                 }
             },
         },
@@ -141,34 +170,86 @@ function literally(name: string): string {
     return /[*?[]/.test(name) ? name.replace(/[*?[\]\\]/g, "\\$&") : name;
 }
 
-function actions(name: string, may: May): Child {
-    const text = "Its members have to be stopped. ";
-    const seek = (): void =>
-        change({
-            title: "Reset the offsets of " + name,
-            doing: "Reset offsets",
-            plan: true,
-            yes: true,
-            text: text + "They then resume at the new position.",
-            fields: [
-                {
-                    name: "to",
-                    label: "Resume at",
-                    kind: "position",
-                    hint: "earliest, latest, an offset, +1, -100, -1h or 2026-12-20 10:00.",
-                },
-                { name: "topic", label: "Topic", optional: true, hint: "Empty: all that it reads" },
-                { name: "partition", label: "Partition", optional: true, hint: "Empty: all" },
-            ],
-            words: (v) => {
-                if (v.partition && !v.topic) {
-                    throw new Failure("Name the topic of that partition.");
-                }
-                const topic = v.topic + (v.partition && ":" + v.partition);
-                const only = topic ? ["--topic", topic] : [];
-                return ["group", "seek", "--to", v.to, ...only, "--", literally(name)];
+function reset(name: string): Change {
+    return {
+        title: "Reset the offsets of " + name,
+        doing: "Reset offsets",
+        plan: true,
+        yes: true,
+        fields: [
+            {
+                name: "to",
+                label: "Resume at",
+                kind: "position",
+                hint: "earliest, latest, an offset, +1, -100, -1h or 2026-12-20 10:00.",
             },
-        });
+            { name: "topic", label: "Topic", optional: true, hint: "Empty: all that it reads" },
+            { name: "partition", label: "Partition", optional: true, hint: "Empty: all" },
+            LIVE,
+        ],
+        words: (v) => {
+            if (v.partition && !v.topic) {
+                throw new Failure("Name the topic of that partition.");
+            }
+            const topic = v.topic + (v.partition && ":" + v.partition);
+            const flags = [...(topic ? ["--topic", topic] : []), ...(v.live ? ["--live"] : [])];
+            return ["group", "seek", "--to", v.to, ...flags, "--", literally(name)];
+        },
+    };
+}
+
+/** Explains a partition. The commands that look at a record or skip it become controls. */
+function finding(row: Commit, may: May): HTMLElement {
+    const { topic } = row,
+        partition = String(row.partition);
+    const step = (line: string): Child => {
+        const [, at] = / --partition \d+ --offset (\d+) /.exec(line) ?? [];
+        const [, to] = / --topic \S+ --to (\w+)/.exec(line) ?? [];
+        const live = row.member ?? "";
+        const seek = (): void =>
+            change(prefilled(reset(row.group), { to, topic, partition, live }));
+        if (at) {
+            const query = { from: "offset", at, partition };
+            const href = withQuery(address("topics", topic, "messages"), query);
+            return h("a", { href }, "Look at the record");
+        }
+        return to
+            ? may("read") && button(to === "earliest" ? "Read the rest" : "Skip the record", seek)
+            : h("code", null, written(line));
+    };
+    return h(
+        "div",
+        { class: "finding" },
+        h("p", { class: row.warning ? "note bad" : null }, written(row.explanation ?? "")),
+        h("p", { class: "steps" }, row.commands?.map(step)),
+    );
+}
+
+/** Says why the group is behind, and why it has rebalanced. */
+function findings(commits: Commit[], summary: Summary | undefined, may: May): Child {
+    const rows = commits
+        .filter((row) => row.explanation && (row.warning || row.commands?.length))
+        .sort((a, b) => Number(!a.warning) - Number(!b.warning));
+    const event = (title: string, ms?: number | null, reason?: string | null): Child =>
+        reason && h("p", { class: "finding" }, `${title}, ${span(ms ?? 0)} ago: `, written(reason));
+    const [first] = commits as (Commit | undefined)[];
+    const hidden = rows.length - FINDINGS_SHOWN;
+    return [
+        rows.slice(0, FINDINGS_SHOWN).map((row) => finding(row, may)),
+        hidden > 0 && h("p", { class: "finding" }, "and " + plural(hidden, "further partition")),
+        summary?.warning?.includes("rebalancing") &&
+            h(
+                "p",
+                { class: "finding note bad" },
+                `The group has rebalanced ${summary.rebalances} times in the last ten minutes.`,
+            ),
+        event("Last departure", first?.departed_ms, first?.departure_reason),
+        first?.rebalance_reason !== first?.departure_reason &&
+            event("Last rebalance", first?.rebalanced_ms, first?.rebalance_reason),
+    ];
+}
+
+function actions(name: string, may: May): Child {
     const remove = (): void =>
         change({
             title: "Delete " + name,
@@ -176,14 +257,14 @@ function actions(name: string, may: May): Child {
             plan: true,
             yes: true,
             danger: name,
-            text: text + "All of its offsets are deleted.",
+            text: "Its members have to be stopped. All of its offsets are deleted.",
             words: () => ["group", "delete", "--", literally(name)],
             done: () => {
                 location.hash = address("groups");
             },
         });
     return [
-        may("read") && button("Reset offsets", seek, { "data-key": "m" }),
+        may("read") && button("Reset offsets", () => change(reset(name)), { "data-key": "m" }),
         may("delete") && button("Delete", remove, { class: "danger" }),
     ];
 }
@@ -192,6 +273,7 @@ export function group({ root, path, signal }: Page): void {
     const name = path[0];
     const facts = h("p", { class: "facts" }),
         wrong = h("div"),
+        why = h("div", { class: "findings" }),
         readers = h("div", { class: "part" });
     const chart = h("section", { class: "card" });
     const noOffsets = h("div"),
@@ -218,10 +300,11 @@ export function group({ root, path, signal }: Page): void {
                 cell: (commit) => (commit.behind_ms ? span(commit.behind_ms) : "\u2013"),
                 order: (commit) => commit.behind_ms,
             },
+            verdicts((commit) => [commit.verdict, commit.warning]),
             {
                 title: "Relative lag",
                 kind: "minor",
-                cell: (commit) => meter((commit.lag ?? 0) / worst),
+                cell: (commit) => commit.lag !== null && meter(commit.lag / worst),
                 order: (commit) => commit.lag,
             },
             {
@@ -240,6 +323,7 @@ export function group({ root, path, signal }: Page): void {
         ),
         facts,
         wrong,
+        why,
         chart,
         offsets,
         readers,
@@ -258,22 +342,25 @@ export function group({ root, path, signal }: Page): void {
                 ask<Member>(words("members"), signal),
                 ask<Summary>(words("list"), signal),
             ]);
-            const lag = commits.reduce((all, commit) => all + (commit.lag ?? 0), 0);
+            const lag = summary?.lag ?? null;
             const history = note("lag " + name, lag);
             const behind = Math.max(0, ...commits.map((commit) => commit.behind_ms ?? 0));
             worst = Math.max(1, ...commits.map((commit) => commit.lag ?? 0));
             show(wrong);
+            show(why, findings(commits, summary, may));
             show(
                 facts,
                 summary && summaryFacts(summary),
                 plural(members.length, "member"),
                 " \u00b7 lag ",
-                number(lag),
+                lag === null ? "unknown" : number(lag),
                 behind > 0 ? " \u00b7 behind by " + span(behind) : "",
             );
             show(
                 chart,
-                h("h2", null, "Lag: ", h("strong", null, short(lag)), " messages"),
+                lag === null
+                    ? h("h2", null, "Lag: ", h("strong", null, "unknown"))
+                    : h("h2", null, "Lag: ", h("strong", null, short(lag)), " messages"),
                 line("Lag", history, "messages") ??
                     h("p", { class: "dim" }, "The chart grows while this page is open."),
             );

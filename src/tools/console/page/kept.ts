@@ -2,7 +2,7 @@
 
 import { act } from "./ask";
 import { browse } from "./browse";
-import { change, notes } from "./change";
+import { change, Field, notes } from "./change";
 import { button, Child, h, show } from "./dom";
 import { bytes, span } from "./format";
 import { empty, numbers, texts } from "./list";
@@ -20,6 +20,8 @@ interface Item {
     why: string;
 }
 
+export const LIVE: Field = { name: "live", label: "Keep the consumers running", kind: "check" };
+
 export function keptLink(): Child {
     return mayList("describe") && h("a", { href: address("topics") + "?kept" }, "Kept data");
 }
@@ -35,14 +37,17 @@ function restore(item: Item, done: () => void): void {
         doing: "Restore",
         plan: true,
         result: true,
-        fields:
+        fields: [
             item.kind === "offsets"
-                ? undefined
-                : [{ name: "as", label: "As the new topic", optional: true, hint }],
-        words: (v) =>
-            item.kind === "records" && !v.as
+                ? LIVE
+                : { name: "as", label: "New topic", optional: true, hint },
+        ],
+        words: (v) => {
+            const flags = v.live ? ["--live"] : v.as ? ["--as", v.as] : [];
+            return item.kind === "records" && !v.as
                 ? ["kept", "restore", "--in-place", "--", name]
-                : ["kept", "restore", ...(v.as ? ["--as", v.as] : []), "--", item.id],
+                : ["kept", "restore", ...flags, "--", item.id];
+        },
         done,
     });
 }

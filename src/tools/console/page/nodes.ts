@@ -15,6 +15,7 @@ export interface Node {
     address: string | null;
     state: string;
     level: number | null;
+    release: string | null;
     leaders: number;
     replicas: number;
     lacking: number;
@@ -122,6 +123,7 @@ function card(node: Node, role: string, most: number, again: () => void): HTMLEl
             { class: "dim" },
             written(node.address ?? "address not known"),
             node.rack ? [" \u00b7 rack ", written(node.rack)] : null,
+            node.release ? [" \u00b7 release ", written(node.release)] : null,
         ),
         h(
             "dl",

@@ -36,6 +36,9 @@ const TITLES: { [check: string]: string } = {
     reassigning: "Moves",
     disks: "Disks",
     lag: "Lag",
+    "group-progress": "Progress of groups",
+    "group-retention": "Unread records and retention",
+    "group-rebalances": "Rebalances",
     level: "Release",
     load: "Load",
     clocks: "Clocks",
@@ -166,37 +169,41 @@ function disks(nodes: Node[]): HTMLElement {
 interface Lag {
     group: string;
     lag: number | null;
-    max_lag: number | null;
+    verdict: string | null;
+    warning: string | null;
 }
 
-/** A group that has read all of a transaction stays one offset behind: that of its marker. */
-function isLagging(group: Lag): boolean {
-    return (group.max_lag ?? 0) > 1;
+/** A group without a commit lags only if records are waiting for it, which is a warning. */
+function isLagging({ verdict, warning }: Lag): boolean {
+    return Boolean(warning) || ![null, "current", "never-committed"].includes(verdict);
 }
 
-function ranked(page: string, name: string, value: number, most: number): HTMLElement {
+function ranked(page: string, name: string, value: number | null, most: number): HTMLElement {
     return h(
         "a",
         { class: "lag", href: address(page, name) },
         written(name),
-        meter(value / most),
-        h("span", { class: "number" }, short(value)),
+        meter((value ?? 0) / most),
+        h("span", { class: "number" }, value === null ? "unknown" : short(value)),
     );
 }
 
-/** The groups that are furthest behind. */
+/** The groups with a warning, and then those that are furthest behind. */
 function lags(groups: Lag[]): HTMLElement {
     const worst = groups
         .filter(isLagging)
-        .sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
+        .sort((a, b) => Number(!a.warning) - Number(!b.warning) || (b.lag ?? 0) - (a.lag ?? 0))
         .slice(0, 5);
-    const most = worst[0]?.lag ?? 1;
-    const rows = worst.map((group) => ranked("groups", group.group, group.lag ?? 0, most));
+    const most = Math.max(1, ...worst.map((group) => group.lag ?? 0));
+    const unknown = groups.filter((group) => group.lag === null && !isLagging(group)).length;
     return h(
         "section",
         { class: "card" },
         h("h2", null, "Groups that lag"),
-        rows.length > 0 ? rows : h("p", { class: "dim" }, "None lags by more than one offset."),
+        worst.map((group) => ranked("groups", group.group, group.lag, most)),
+        unknown > 0
+            ? h("p", { class: "dim" }, `The lag of ${plural(unknown, "group")} is unknown.`)
+            : worst.length === 0 && h("p", { class: "dim" }, "No group lags."),
     );
 }
 
@@ -274,7 +281,8 @@ export function overview({ root, signal }: Page): void {
             const isSmall = groups.length > 0 && groups.length <= LAGGING;
             const found = isSmall ? await ask<Lag>(["group", "list"], signal) : [];
             const late = found.filter(isLagging).length;
-            readers = [groups.length, isSmall ? (late || "none") + " with lag" : ""];
+            const none = found.some((group) => group.lag === null) ? "" : "none with lag";
+            readers = [groups.length, late > 0 ? late + " with lag" : isSmall ? none : ""];
             show(lagCard, isSmall ? lags(found) : null);
             drawTiles();
         },

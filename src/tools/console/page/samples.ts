@@ -27,9 +27,13 @@ export function forget(): void {
     sessionStorage.removeItem(STORED);
 }
 
-export function note(name: string, value: number): Sample[] {
+/** An unknown value leaves no sample. */
+export function note(name: string, value: number | null): Sample[] {
     const now = Date.now();
     const samples = (all.get(name) ?? []).filter((sample) => sample.time > now - HOUR);
+    if (value === null) {
+        return samples;
+    }
     if (samples.length > 0 && samples[samples.length - 1].time > now - STEP) {
         samples.pop();
     }

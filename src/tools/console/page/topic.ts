@@ -6,7 +6,7 @@ import { bars, meter } from "./chart";
 import { button, Child, h, show, written } from "./dom";
 import { bytes, number, plural } from "./format";
 import { messages as history, SPANS } from "./history";
-import { state } from "./groups";
+import { state, verdicts } from "./groups";
 import { Column, empty, List, numbers, table } from "./list";
 import { messages } from "./messages";
 import { address, badge, header, more, Page, problem, Tab, tabs, withQuery } from "./page";
@@ -82,7 +82,8 @@ function partitions(topic: string, signal: AbortSignal, root: HTMLElement): void
     );
 }
 
-type Reader = [string, string, number]; // group, state, lag
+// group, state, lag, verdict, warning
+type Reader = [string, string, number | null, string | null, string | null];
 
 function readers(topic: string, signal: AbortSignal, root: HTMLElement): void {
     repeat(
@@ -96,8 +97,9 @@ function readers(topic: string, signal: AbortSignal, root: HTMLElement): void {
                 { title: "Group", kind: "name", cell: (row) => link(row[0]) },
                 { title: "State", cell: (row) => state(row[1]) },
                 numbers("Lag", (row) => row[2]),
+                verdicts((row) => [row[3], row[4]]),
             ];
-            const none = empty("No group reads this topic", "At least none has committed offsets.");
+            const none = empty("No group reads this topic", "None has its partitions or offsets.");
             show(root, rows.length > 0 ? table("Readers", columns, rows) : none);
         },
         (error) => show(root, problem(error)),
@@ -268,7 +270,7 @@ export function topic(page: Page): void {
                 plural(found.replicas, "replica"),
                 " \u00b7 ",
                 found.records ? "up to " : "", // markers and compacted records take offsets, too
-                plural(found.records ?? 0, "message"),
+                found.records === null ? "\u2013 messages" : plural(found.records, "message"),
                 " \u00b7 ",
                 bytes(found.size_bytes),
                 " \u00b7 clean up: ",

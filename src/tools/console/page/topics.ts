@@ -34,8 +34,8 @@ function measure(topic: Topic, before: Measured | undefined): Measured {
     if (before && ms < 2000) {
         return before; // too soon for a rate
     }
-    const added = Math.max(0, (topic.records ?? 0) - (before?.records ?? 0));
-    return { ...topic, time, rate: ms < 60e3 ? (added * 1000) / ms : null };
+    const added = Math.max(0, (topic.records ?? NaN) - (before?.records ?? NaN));
+    return { ...topic, time, rate: ms < 60e3 && added >= 0 ? (added * 1000) / ms : null };
 }
 
 export function health([, , , offline, lacking]: Name): HTMLElement {
