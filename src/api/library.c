@@ -14,13 +14,14 @@ struct library_row {
 
 #define LIBRDKAFKA                                                                                 \
     .family = FAMILY_CUMULATIVE, .rereads_leaders = true, .follows_addresses = true,               \
-    .drops_positions = true
+    .rejoins = true, .drops_positions = true
 
 static const struct library_row LIBRARY_ROWS[] = {
     /* Java 2.8.2 and 4.4.0: every_client, consumer_protocol_test, silent_test. */
     { 3, INT16_MAX, .name = "apache-kafka-java",
       .library = { .family = FAMILY_ORDERLY,
                    .waits_long = true,
+                   .rejoins = true,
                    .rereads_leaders = true,
                    .drops_positions = true } },
     /* franz-go 1.22.3: every_client, consumer_protocol_test, silent_test. */
@@ -28,6 +29,7 @@ static const struct library_row LIBRARY_ROWS[] = {
       .library = { .family = FAMILY_ORDERLY,
                    .refreshes_rarely = true,
                    .pauses_after_reply = true,
+                   .rejoins = true,
                    .rereads_leaders = true } },
     /* kafka-python 3.0.12: every_client. */
     { 3, INT16_MAX, .name = "kafka-python", .library = { .family = FAMILY_ORDERLY } },

@@ -27,6 +27,8 @@ struct library {
     bool aborts_in_push;
     /* With a cooperative assignor, a removed member forgets its positions (tests/system/resets). */
     bool drops_positions;
+    /* With the consumer protocol, a removed member joins again. @platformatic/kafka does not. */
+    bool rejoins;
 };
 
 /* Returns the library that sends this ApiVersions request. `version` is -1 for a connection without

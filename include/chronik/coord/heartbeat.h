@@ -24,6 +24,7 @@ struct group_heartbeat {
     uint64_t received_ns;
     bool waits_long; /* the client's request timeout is longer than its heartbeat interval */
     bool pauses_after_reply; /* the client counts its interval from the reply, not the request */
+    bool rejoins;            /* the client is known to join again after its removal */
     bool is_hurried;         /* another request waits behind it: it is not parked */
     struct arena *arena;     /* of the reply */
     void *arg;               /* for `done` */

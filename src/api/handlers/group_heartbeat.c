@@ -70,6 +70,7 @@ void api_heartbeat_init(struct request *request, struct group_heartbeat *heartbe
         .received_ns = request->received_ns,
         .waits_long = login != NULL && login->library->waits_long,
         .pauses_after_reply = login != NULL && login->library->pauses_after_reply,
+        .rejoins = login != NULL && login->library->rejoins,
         .is_hurried = request->blocks_next || request->conn == NULL,
         .arena = &request->arena,
         .arg = request,

@@ -147,6 +147,21 @@ static bool live_reset_may_keep_positions(const struct group *group)
     return classic->state != GROUP_STABLE;
 }
 
+static bool live_reset_may_lose_members(const struct group *group)
+{
+    if (group->kind != &CONSUMER_GROUP) {
+        return false;
+    }
+    map_each (node, &group->core->members) {
+        const struct consumer_member *member =
+            container_of(node, struct consumer_member, core.node);
+        if (!member->rejoins && member->position.epoch != EPOCH_LEAVE_STATIC) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void groups_note_library(struct groups *groups, struct text group_id, struct text member_id)
 {
     const struct classic_group *group = classic_find(groups, group_id);
@@ -184,6 +199,11 @@ static const char *live_reset_refusal(const struct group *group, const struct gr
     if (live_reset_may_keep_positions(group)) {
         return "it has a cooperative assignor, with which only the Java and librdkafka members of "
                "a stable group are known to give up their positions";
+    }
+    if (live_reset_may_lose_members(group)) {
+        return "with the consumer protocol, only Java, librdkafka and franz-go are known to "
+               "rejoin, "
+               "and a member has sent this coordinator no heartbeat of those libraries";
     }
     if (rewinds && group->commits_anonymously) {
         return "its transactions commit without a member id, as those of KafkaJS do, so an old "

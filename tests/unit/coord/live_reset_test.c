@@ -80,7 +80,9 @@ static struct sender join_static(void)
 /* Such a member keeps its id when it joins again. */
 static struct sender join_consumer(void)
 {
-    return (struct sender){ text_of("a"), beat("a", 0, 0)->out.member_epoch };
+    struct beat *join = prepare("a", 0, 0);
+    join->call.base.rejoins = true;
+    return (struct sender){ text_of("a"), ask(join)->out.member_epoch };
 }
 
 static struct sender (*const JOINS[])(void) = { join_dynamic, join_static, join_consumer };
@@ -271,6 +273,11 @@ static void unsupported_groups_are_refused(void **state)
 
     open_at_60(join_no_member, NULL);
     assert_unsupported(61, "no consumer has joined");
+    close_fixture();
+
+    open_at_60(join_consumer, NULL);
+    beat("b", 0, 0);
+    assert_unsupported(61, "known to rejoin");
     close_fixture();
 
     open_at_60(join_consumer, NULL);

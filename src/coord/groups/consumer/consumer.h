@@ -73,6 +73,7 @@ struct consumer_member {
 
     /* Not in the log. */
     struct member_call call;
+    bool rejoins;          /* as in its last heartbeat */
     bool is_acknowledged;  /* the client has said that it owns exactly what is assigned */
     int32_t lagging_epoch; /* that the client may still use, as its reply was parked; 0: none */
     uint32_t index;        /* in the target being computed, or NO_MEMBER */

@@ -440,6 +440,7 @@ static enum kafka_error consumer_decide_stay(struct groups *groups,
         (*ret_member)->call.known_epoch = in->member_epoch;
         (*ret_member)->call.owned = owned;
         (*ret_member)->lagging_epoch = 0;
+        (*ret_member)->rejoins = heartbeat->base.rejoins;
         consumer_regex_touch(*ret_member, &heartbeat->base);
     }
     return error;

@@ -105,6 +105,9 @@ bool live_reset_run(struct ctl *ctl, const struct group *group,
                                ? "run: `chronikctl kept restore {topics} --live`"
                                : "stop the consumers, and run: `chronikctl kept restore {topics}`",
                            .topic = id));
+    } else if (response != NULL) {
+        ctl_note(ctl, "No former offsets were kept. To go back, repeat the command with an earlier "
+                      "position.");
     }
     return response != NULL;
 }
