@@ -129,8 +129,10 @@ struct remedy explain_next_step(struct ctl *ctl, const struct group *group,
     const struct problem_subject at = {
         .node = p->partition, .topic = p->topic, .path = p->topic, .value = group->id
     };
-    /* A consumer that keeps restarting is not always a member. */
-    bool is_live = (group->n_members > 0 || p->facts.waited_ms > 0) &&
+    /* A consumer that keeps restarting is not always a member. A coordinator without surveys has
+     * no live resets either. */
+    bool is_live = group->history != NULL && group->history->limit_ms > 0 &&
+                   (group->n_members > 0 || p->facts.waited_ms > 0) &&
                    (text_is(group->type, "consumer") ||
                     (text_is(group->type, "classic") && text_is(group->protocol, "consumer")));
     const char *pattern = "", *live = is_live ? " --live" : "";
