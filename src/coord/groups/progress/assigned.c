@@ -100,6 +100,6 @@ size_t assigned_each(struct group *group, assigned_visit *visit)
             }
         }
     }
-    loop_spend(group->groups->log->loop, (walk.n + group->kind->n_members(group)) / 2);
+    loop_spend(group->groups->log->loop, walk.n + group->kind->n_members(group));
     return walk.n;
 }

@@ -192,7 +192,7 @@ static void survey_want_group(struct group_survey *survey, struct group *group)
             map_insert(&survey->readers, &reader->node, track->reader);
         }
     }
-    loop_spend(survey->coord->loop, 1 + (group->topics.n + group->tracks.n) / 2);
+    loop_spend(survey->coord->loop, 1 + group->topics.n + group->tracks.n);
 }
 
 /* The rest of a shard that was loaded anew meanwhile is left out. */

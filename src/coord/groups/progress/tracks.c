@@ -290,7 +290,7 @@ void group_survey_judge(struct group_survey *survey, struct group *group)
         qsort(survey->positions, survey->n_positions, sizeof *survey->positions,
               tracks_compare_positions);
     }
-    loop_spend(survey->coord->loop, (group->n_offsets + group->tracks.n) / 2);
+    loop_spend(survey->coord->loop, group->n_offsets + group->tracks.n);
 }
 
 void group_survey_judge_named(struct group_survey *survey, struct groups *groups, struct text id)
