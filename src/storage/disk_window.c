@@ -13,11 +13,18 @@ void disk_window_init(struct disk_window *window, uint64_t least, uint64_t most)
     for (enum io_class io = 0; io < IO_CLASSES; io++) {
         list_init(&window->waiting[io]);
     }
+    list_init(&window->ahead);
 }
 
 void disk_window_add(struct disk_window *window, struct disk_step *step, bool continues)
 {
     (continues ? list_push_front : list_push_back)(&window->waiting[step->io], &step->link);
+}
+
+void disk_window_add_ahead(struct disk_window *window, struct disk_step *step, bool continues)
+{
+    check(step->io == IO_SEGMENT_READS);
+    (continues ? list_push_front : list_push_back)(&window->ahead, &step->link);
 }
 
 /* ---- trials -----------------------------------------------------------------------------------*/
@@ -64,6 +71,7 @@ static struct list *disk_window_queue(struct disk_window *window, bool reads_han
 {
     struct list *writes = &window->waiting[IO_SEGMENT_WRITES];
     struct list *reads = &window->waiting[IO_SEGMENT_READS];
+    reads = list_empty(reads) ? &window->ahead : reads;
     bool reads_lag =
         !reads_hang && window->in_flight[IO_SEGMENT_READS] < window->in_flight[IO_SEGMENT_WRITES];
     return list_empty(writes) || (reads_lag && !list_empty(reads)) ? reads : writes;

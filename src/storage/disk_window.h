@@ -46,6 +46,7 @@ struct disk_window {
     uint64_t bytes, least, most;
     uint64_t in_flight[IO_CLASSES];
     struct list waiting[IO_CLASSES]; /* of struct disk_step */
+    struct list ahead;               /* reads that no request needs yet */
     bool has_limited;                /* a step has waited or was shortened since the last trial */
     uint64_t read_moved_ns;          /* when a read last ended, or began as the only read */
     struct {
@@ -63,6 +64,9 @@ void disk_window_init(struct disk_window *window, uint64_t least, uint64_t most)
 
 /* Queues a step. One that `continues` a transfer goes first, so that transfers end one by one. */
 void disk_window_add(struct disk_window *window, struct disk_step *step, bool continues);
+
+/* Queues a read that begins only when no other read waits. */
+void disk_window_add_ahead(struct disk_window *window, struct disk_step *step, bool continues);
 
 /* Begins the waiting steps that fit. Call it after adding or ending steps. `is_idle`: see
  * governor_is_idle(). */

@@ -386,6 +386,12 @@ static inline bool store_is_alone(const struct store *store)
     return governor_is_idle(&store->governor, loop_now_ns(store->loop));
 }
 
+/* Returns the bytes of buffers in use, without the pieces, which have a share of their own. */
+static inline uint64_t store_buffer_bytes(const struct store *store)
+{
+    return recycler_out(store->recycler) - store->pieces.bytes;
+}
+
 /* Begins the steps that wait for the disk window, as far as they fit. */
 void store_pump_disk(struct store *store);
 

@@ -345,6 +345,7 @@ static void read_answer(struct read_op *op, struct found f)
     struct log_read *read = op->read;
     struct store *store = op->log->store;
     struct read_hint end = read_end_of(op, &f);
+    bool from_pieces = op->from_pieces;
     while (f.to > f.from || read->batches.len > 0) {
         struct bytes bytes = bytes_part(op->got, f.from, f.to - f.from);
         if (bytes.len >= COPY_PIECE) {
@@ -353,15 +354,15 @@ static void read_answer(struct read_op *op, struct found f)
             chain_put(&read->batches, bytes.data, bytes.len);
         }
         end = bytes.len > 0 ? read_end_of(op, &f) : end;
-        if (op->from_pieces) {
-            pieces_note_use(op->log, read->offset, end.offset);
-        }
         if (!read_gathers(op, &f)) {
             read_save_hint(op->log, end);
             break;
         }
     }
     read->next = end.offset;
+    if (!read->is_check) {
+        pieces_note_read(op->log, read->offset, read->next, from_pieces);
+    }
     store->stats.segment_reads++;
     store->stats.segment_read_bytes += read->batches.len;
     read_finish(op, 0);
@@ -540,9 +541,6 @@ static void read_tried_cache(struct disk_request *req, int64_t result)
     } else if (read_is_valid(op, 0)) {
         blob_unref(op->blob);
         op->blob = NULL;
-        if (!op->read->is_check) {
-            pieces_note_miss(op->log, op->read->offset);
-        }
         if (!read_wants_pieces(op, op->is_sequential && result == -EAGAIN)) {
             read_queue_step(op);
         }

@@ -3,28 +3,31 @@
 #include "internal.h"
 
 #include <chronik/base/budget.h>
+#include <chronik/io/page_cache.h>
+#include <errno.h>
 
 enum {
     PIECE_SHORT = 256 * 1024, /* for readers that want no more than this at a time */
     PIECE_LONG = 1024 * 1024,
-    READS_AHEAD = 3, /* while memory is plentiful; else one */
+    READS_AHEAD = 3, /* for a reader that returns to its pieces, while memory is plentiful */
 };
 
 #define PIECE_IDLE_NS (2 * PIECES_PAUSE_NS)
 #define SHARED_NS     (60 * NS_PER_S)
 
 struct piece {
-    struct list link; /* in pieces.all */
+    struct list link;   /* in pieces.all */
+    struct piece *next; /* of the same segment */
     struct store *store;
     struct segment *segment; /* a reference; its file is held open until the piece has arrived */
     uint32_t n_truncations;  /* of the log */
     uint64_t at, len;
-    uint64_t size; /* of the buffer */
     uint64_t got;
     uint64_t used_ns;
-    struct blob *blob; /* NULL before the first step */
+    struct blob *blob;
     enum { PIECE_READING, PIECE_ARRIVED, PIECE_SPENT } state;
     bool past_cache;
+    bool is_awaited;
     struct list waits; /* of struct pieces_wait */
     struct disk_step step;
     struct disk_request req;
@@ -36,8 +39,13 @@ static void piece_free(struct piece *piece)
 {
     struct pieces *pieces = &piece->store->pieces;
     check(piece->state != PIECE_READING && list_empty(&piece->waits));
-    check(pieces->bytes >= piece->size);
-    pieces->bytes -= piece->size;
+    check(pieces->bytes >= piece->blob->len);
+    pieces->bytes -= piece->blob->len;
+    struct piece **place = &piece->segment->pieces;
+    while (*place != piece) {
+        place = &(*place)->next;
+    }
+    *place = piece->next;
     list_remove(&piece->link);
     blob_unref(piece->blob);
     segment_unref(piece->segment);
@@ -45,24 +53,26 @@ static void piece_free(struct piece *piece)
 }
 
 /* A spent piece counts until the last response has released its buffer. */
-static void pieces_sweep(struct store *store)
+static void piece_spend(struct piece *piece)
 {
-    uint64_t now_ns = loop_now_ns(store->loop);
-    list_each (link, &store->pieces.all) {
-        struct piece *piece = container_of(link, struct piece, link);
-        if (piece->state == PIECE_ARRIVED && now_ns >= piece->used_ns + PIECE_IDLE_NS) {
-            piece->state = PIECE_SPENT;
-        }
-        if (piece->state == PIECE_SPENT && piece->blob->refs == 1) {
-            piece_free(piece);
-        }
+    check(piece->state != PIECE_READING);
+    piece->state = PIECE_SPENT;
+    if (piece->blob->refs == 1) {
+        piece_free(piece);
     }
 }
 
 static void pieces_expire(struct timer *timer)
 {
     struct store *store = container_of(timer, struct store, pieces.expiry);
-    pieces_sweep(store);
+    uint64_t now_ns = loop_now_ns(store->loop);
+    list_each (link, &store->pieces.all) {
+        struct piece *piece = container_of(link, struct piece, link);
+        if (piece->state == PIECE_SPENT ||
+            (piece->state == PIECE_ARRIVED && now_ns >= piece->used_ns + PIECE_IDLE_NS)) {
+            piece_spend(piece);
+        }
+    }
     if (!list_empty(&store->pieces.all)) {
         timer_set_in(timer, PIECES_PAUSE_NS);
     }
@@ -86,10 +96,16 @@ void pieces_release(struct store *store)
 
 /* ---- reading ----------------------------------------------------------------------------------*/
 
+/* Awaited pieces take turns with other reads, step by step. */
 static void piece_queue_step(struct piece *piece)
 {
+    struct disk_window *window = &piece->store->governor.window;
     piece->step.len = round_up(piece->len, FILE_BLOCK) - piece->got;
-    disk_window_add(&piece->store->governor.window, &piece->step, piece->got > 0);
+    if (piece->is_awaited) {
+        disk_window_add(window, &piece->step, false);
+    } else {
+        disk_window_add_ahead(window, &piece->step, piece->got > 0);
+    }
     store_pump_disk(piece->store);
 }
 
@@ -99,8 +115,6 @@ static void piece_end(struct piece *piece)
     check(piece->state == PIECE_READING);
     piece->state = piece->got >= piece->len ? PIECE_ARRIVED : PIECE_SPENT;
     piece->used_ns = loop_now_ns(store->loop);
-    /* Each attempt on a bad sector can take seconds. */
-    piece->segment->has_no_pieces |= piece->state == PIECE_SPENT;
     files_put(&store->files, piece->segment);
     for (struct list *link; (link = list_pop_front(&piece->waits)) != NULL;) {
         loop_defer(store->loop, LOOP_NEXT, &container_of(link, struct pieces_wait, link)->ready);
@@ -120,6 +134,7 @@ static void piece_step_ended(struct disk_request *req, int64_t result)
     bool is_whole = result == (int64_t)piece_step_len(piece);
     store_end_step(piece->store, &piece->step, req);
     piece->got += (uint64_t)max_i64(result, 0);
+    piece->segment->has_no_pieces |= result < 0; /* each attempt on a bad sector can take seconds */
     if (is_whole && piece->got < piece->len) {
         piece_queue_step(piece);
     } else {
@@ -132,13 +147,21 @@ static void piece_begin_step(struct disk_step *step)
 {
     struct piece *piece = container_of(step, struct piece, step);
     struct store *store = piece->store;
-    if (piece->blob == NULL) {
-        piece->blob = recycler_get(store->recycler, piece->size);
-    }
     check(piece->got + piece_step_len(piece) <= piece->blob->len);
     (piece->past_cache ? disk_read_past_cache : disk_read)(
         store->loop, &piece->req, files_of(piece->segment), piece->blob->data + piece->got,
         piece_step_len(piece), piece->at + piece->got, piece_step_ended);
+}
+
+static void piece_tried_cache(struct disk_request *req, int64_t result)
+{
+    struct piece *piece = container_of(req, struct piece, req);
+    if (result == -EAGAIN) {
+        piece_queue_step(piece);
+    } else {
+        piece->got = (uint64_t)max_i64(result, 0);
+        piece_end(piece);
+    }
 }
 
 /* Begins to read the piece that has this position. Returns NULL if the memory is used up. */
@@ -155,56 +178,50 @@ static struct piece *piece_new(const struct pieces_range *range, uint64_t positi
     }
     struct piece *piece = mem_alloc(sizeof *piece);
     *piece = (struct piece){
+        .next = range->segment->pieces,
         .store = store,
         .segment = segment_ref(range->segment),
         .n_truncations = range->log->n_truncations,
         .at = at,
         .len = len,
-        .size = recycler_size(len),
+        .blob = recycler_get(store->recycler, len),
         .past_cache = now_ns >= range->log->history.shared_until_ns,
         .step = { .io = IO_SEGMENT_READS, .least = FILE_BLOCK, .begin = piece_begin_step },
     };
+    range->segment->pieces = piece;
     list_init(&piece->waits);
+    list_init(&piece->step.link);
     list_push_back(&pieces->all, &piece->link);
-    pieces->bytes += piece->size;
+    pieces->bytes += piece->blob->len;
     if (!timer_is_set(&pieces->expiry)) {
         timer_set_in(&pieces->expiry, PIECES_PAUSE_NS);
     }
     check(files_get(&store->files, piece->segment, NULL, 0, NULL) == 0); /* the reader holds it */
     store->reads++;
-    piece_queue_step(piece);
+    page_cache_read(store->loop, &piece->req, files_of(piece->segment), piece->blob->data, len, at,
+                    piece_tried_cache);
     return piece;
 }
 
 /* ---- readers ----------------------------------------------------------------------------------*/
 
-void pieces_note_miss(struct log *log, int64_t offset)
+void pieces_note_read(struct log *log, int64_t from, int64_t to, bool from_pieces)
 {
     struct pieces_history *history = &log->history;
-    uint64_t now_ns = loop_now_ns(log->store->loop);
-    if (now_ns < history->expires_ns && offset >= history->from && offset < history->to) {
-        history->shared_until_ns = now_ns + SHARED_NS;
+    if (from >= history->from && from < history->to) {
+        history->shared_until_ns = loop_now_ns(log->store->loop) + SHARED_NS;
     }
-}
-
-void pieces_note_use(struct log *log, int64_t from, int64_t to)
-{
-    struct pieces_history *history = &log->history;
-    uint64_t now_ns = loop_now_ns(log->store->loop);
-    if (now_ns >= history->shared_until_ns) {
-        bool is_new = now_ns >= history->expires_ns;
-        history->from = is_new ? from : min_i64(history->from, from);
-        history->to = is_new ? to : max_i64(history->to, to);
-        history->expires_ns = now_ns + SHARED_NS;
+    if (from_pieces) {
+        history->from = history->to > history->from ? min_i64(history->from, from) : from;
+        history->to = max_i64(history->to, to);
     }
 }
 
 static struct piece *piece_at(const struct pieces_range *range, uint64_t position)
 {
-    list_each (link, &range->log->store->pieces.all) {
-        struct piece *piece = container_of(link, struct piece, link);
-        if (piece->segment == range->segment && position - piece->at < piece->len &&
-            piece->state != PIECE_SPENT && piece->n_truncations == range->log->n_truncations) {
+    for (struct piece *piece = range->segment->pieces; piece != NULL; piece = piece->next) {
+        if (position - piece->at < piece->len && piece->state != PIECE_SPENT &&
+            piece->n_truncations == range->log->n_truncations) {
             return piece;
         }
     }
@@ -214,12 +231,13 @@ static struct piece *piece_at(const struct pieces_range *range, uint64_t positio
 /* Frees the run of pieces that ends at `at`. */
 static void pieces_pass(const struct pieces_range *range, uint64_t at)
 {
-    for (struct piece *piece;
-         at > 0 && (piece = piece_at(range, at - 1)) != NULL && piece->at + piece->len <= at;
-         at = piece->at) {
-        piece->state = piece->state == PIECE_ARRIVED ? PIECE_SPENT : piece->state;
+    struct piece *piece;
+    while (at > 0 && (piece = piece_at(range, at - 1)) != NULL && piece->at + piece->len <= at) {
+        at = piece->at;
+        if (piece->state == PIECE_ARRIVED) {
+            piece_spend(piece);
+        }
     }
-    pieces_sweep(range->log->store);
 }
 
 bool pieces_want(const struct pieces_range *range, bool may_begin)
@@ -229,13 +247,12 @@ bool pieces_want(const struct pieces_range *range, bool may_begin)
     if (range->segment->has_no_pieces || (piece == NULL && !may_begin)) {
         return false;
     }
+    bool goes_far = piece != NULL && store->pieces.bytes < store->pieces.bytes_max / 4;
     pieces_pass(range, piece != NULL ? piece->at : range->at);
-    piece = piece_at(range, range->at);
     if (piece == NULL && (piece = piece_new(range, range->at)) == NULL) {
         return false;
     }
-    bool is_plentiful = store->pieces.bytes < store->pieces.bytes_max / 4;
-    uint64_t len = range->len * (1 + (is_plentiful ? READS_AHEAD : 1));
+    uint64_t len = range->len * (1 + (goes_far ? READS_AHEAD : 1));
     uint64_t end = min_u64(range->at + len, range->segment->written);
     while (piece != NULL) {
         uint64_t next = piece->at + piece->len;
@@ -252,15 +269,21 @@ bool pieces_want(const struct pieces_range *range, bool may_begin)
 bool pieces_await(const struct pieces_range *range, struct pieces_wait *wait)
 {
     const uint64_t end = range->at + range->len;
-    struct piece *piece;
+    struct piece *piece, *last = NULL;
     for (uint64_t at = range->at; at < end && (piece = piece_at(range, at)) != NULL;
          at = piece->at + piece->len) {
-        if (piece->state == PIECE_READING) {
-            list_push_back(&piece->waits, &wait->link);
-            return true;
+        bool is_ahead = !piece->is_awaited && !list_empty(&piece->step.link);
+        piece->is_awaited = true;
+        if (is_ahead) {
+            list_remove(&piece->step.link);
+            piece_queue_step(piece);
         }
+        last = piece->state == PIECE_READING ? piece : last;
     }
-    return false;
+    if (last != NULL) {
+        list_push_back(&last->waits, &wait->link);
+    }
+    return last != NULL;
 }
 
 /* Returns the bytes of a piece that has arrived, from that position on; or no bytes. */

@@ -4,9 +4,9 @@
  * The disk reads the next pieces, in steps of the disk window, while a response is sent. Responses
  * refer to the pieces, and read.c verifies their batches like all others.
  *
- * Pieces bypass the page cache, which would cost more CPU time than the rest of a fetch. If a
- * second reader needs records that have bypassed it, the log's pieces go through the page cache for
- * a while, so that both readers share one read of the disk.
+ * A piece that the page cache lacks bypasses that cache, which would cost more CPU time than the
+ * rest of a fetch. While any reader is among records that pieces have delivered before, the log's
+ * pieces go through the page cache, so that the readers share one read of the disk.
  *
  * Pieces are only an optimisation. If their memory is used up, or if reading a piece fails, the
  * reader reads just the bytes that it needs. A bad block ahead of a reader is thus no error. */
@@ -31,8 +31,7 @@ struct pieces {
 
 /* What a log's readers have taken from pieces. */
 struct pieces_history {
-    int64_t from, to;         /* offsets that have bypassed the page cache */
-    uint64_t expires_ns;      /* of those offsets */
+    int64_t from, to;         /* the lowest and the highest offset */
     uint64_t shared_until_ns; /* until then, pieces go through the page cache */
 };
 
@@ -54,11 +53,8 @@ void pieces_init(struct store *store);
 /* No piece may be in flight. */
 void pieces_release(struct store *store);
 
-/* Call when a read of this offset has missed the page cache. */
-void pieces_note_miss(struct log *log, int64_t offset);
-
-/* Call when pieces have delivered the offsets from `from` up to `to`. */
-void pieces_note_use(struct log *log, int64_t from, int64_t to);
+/* Call when a read of a segment has delivered the offsets from `from` up to `to`. */
+void pieces_note_read(struct log *log, int64_t from, int64_t to, bool from_pieces);
 
 /* Reads the pieces for the range and some more, and frees the pieces before the range. Returns
  * false if no piece has the range's first byte; `may_begin` allows a new piece for that byte. */

@@ -112,7 +112,7 @@ static size_t read_copy_below(const struct log *log, const struct tail_range *ra
     }
     const struct slabs *slabs = &log->store->slabs;
     uint64_t newer = slabs->opened_bytes - tail_entry(&log->tail, range->from)->slab->opened_bytes;
-    uint64_t out = recycler_out(slabs->recycler), evicted = out - min_u64(out, slabs->bytes);
+    uint64_t out = store_buffer_bytes(log->store), evicted = out - min_u64(out, slabs->bytes);
     return newer + evicted > slabs->budget / 4 ? SIZE_MAX : COPY_PIECE;
 }
 

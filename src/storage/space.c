@@ -310,8 +310,8 @@ uint64_t store_append_max(const struct store *store)
 
 uint64_t store_held(const struct store *store)
 {
-    return recycler_out(store->recycler) -
-           min_u64(recycler_out(store->recycler), slabs_extended(&store->slabs));
+    uint64_t out = store_buffer_bytes(store);
+    return out - min_u64(out, slabs_extended(&store->slabs));
 }
 
 void space_work(struct store *store)

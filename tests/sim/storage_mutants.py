@@ -171,8 +171,8 @@ MUTANTS = {
     ),
     "pieces-survive-a-truncation": (
         "src/storage/read_pieces.c",
-        " && piece->n_truncations == range->log->n_truncations",
-        "",
+        "piece->n_truncations == range->log->n_truncations",
+        "true",
         "storage-read_pieces_test", "a_truncation_invalidates_pieces",
     ),
     "pieces-are-not-verified": (
@@ -183,8 +183,8 @@ MUTANTS = {
     ),
     "a-second-reader-bypasses-the-page-cache": (
         "src/storage/read_pieces.c",
-        "history->shared_until_ns = now_ns + SHARED_NS;",
-        "history->shared_until_ns = now_ns;",
+        "loop_now_ns(log->store->loop) + SHARED_NS;",
+        "0;",
         "storage-read_pieces_test", "two_readers_share_one_read_of_the_disk",
     ),
     "direct-appends-stay-direct": (

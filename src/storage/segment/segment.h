@@ -15,6 +15,7 @@
 #include <chronik/storage/time_index.h>
 
 struct open_file;
+struct piece;
 
 /* How much of an index its file has: the first `n` entries, whose bytes have this CRC-32C. */
 struct index_saved {
@@ -46,10 +47,11 @@ struct segment {
     uint32_t cached_bytes;
 
     struct open_file *open; /* NULL: not open */
+    struct piece *pieces;   /* that were read ahead (read_pieces.h) */
     uint32_t refs;
     bool has_file;
     bool has_index_files;
-    bool has_no_pieces; /* reading ahead has failed (read_pieces.h) */
+    bool has_no_pieces; /* reading ahead has failed */
     bool closed;        /* it takes no further batch */
     bool removed;       /* no longer part of its log */
     bool loading;       /* its index is being loaded */

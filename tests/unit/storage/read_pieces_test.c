@@ -197,6 +197,54 @@ static void two_readers_share_one_read_of_the_disk(void **state)
     fixture_close(fx);
 }
 
+static void readers_share_for_as_long_as_one_trails_another(void **state)
+{
+    struct fixture *fx = *state;
+    struct log_read first = reader(KIB(100)), second = first;
+    fill(fx);
+    first.next = 20;
+    while (second.next < BATCHES) {
+        if (second.next >= BATCHES / 2) {
+            fx->log->history.shared_until_ns = 0; /* a minute has passed */
+        }
+        read_on(fx, &second);
+        read_on(fx, &first);
+    }
+    assert_true(disk.direct_bytes + disk.buffered_bytes < TOTAL + TOTAL / 3);
+    fixture_close(fx);
+}
+
+static void what_the_page_cache_has_is_not_read_from_the_disk(void **state)
+{
+    struct fixture *fx = *state;
+    fill(fx);
+    for (size_t block = MIB(1) / FILE_BLOCK; block < countof(disk.is_cached); block++) {
+        disk.is_cached[block] = true;
+    }
+    expect_all(fx, KIB(100));
+    assert_in_range(disk.direct_bytes, 1, MIB(1));
+    fixture_close(fx);
+}
+
+static void a_read_that_is_needed_passes_the_reads_ahead(void **state)
+{
+    struct fixture *fx = *state;
+    struct log_read backlog = reader(MIB(1)), other = reader(1);
+    fill(fx);
+    fx->store->governor.small.last_ns = UINT64_MAX / 2;
+    disk_window_init(&fx->store->governor.window, 2, 2); /* each step has one block */
+    other.next = BATCHES - 2;
+    read_on(fx, &other); /* loads the index */
+    fx->log->hints[0].saved_ns -= PIECES_PAUSE_NS;
+    for (unsigned i = 0; i < 3; i++) {
+        read_on(fx, &backlog);
+    }
+    uint64_t before = disk.direct_bytes;
+    read_on(fx, &other);
+    assert_true(disk.direct_bytes - before < KIB(512));
+    fixture_close(fx);
+}
+
 static void nothing_is_read_ahead_that_would_be_wasted(void **state)
 {
     struct fixture *fx = *state;
@@ -353,6 +401,9 @@ int main(void)
         BOTH_BACKENDS(the_disk_reads_on_while_a_response_is_sent),
         BOTH_BACKENDS(batches_of_any_length_may_span_pieces),
         BOTH_BACKENDS(two_readers_share_one_read_of_the_disk),
+        BOTH_BACKENDS(readers_share_for_as_long_as_one_trails_another),
+        BOTH_BACKENDS(what_the_page_cache_has_is_not_read_from_the_disk),
+        BOTH_BACKENDS(a_read_that_is_needed_passes_the_reads_ahead),
         BOTH_BACKENDS(nothing_is_read_ahead_that_would_be_wasted),
         BOTH_BACKENDS(responses_that_are_not_sent_count_as_pieces),
         BOTH_BACKENDS(a_truncation_invalidates_pieces),
