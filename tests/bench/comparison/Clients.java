@@ -1,7 +1,10 @@
 // The Java clients of tests/bench/compare, in one JVM that stays warm. The argument is a file of
-// payloads. Each line of the input is a command with key=value arguments, and gets one line of
-// key=value in response. A key that begins with "+" is a setting of the producer or the topic.
+// payloads. Each line of the input is a command with key=value arguments, separated by tabs, and
+// gets one line of key=value in response.
+// A key that begins with "+" is a setting of the producer or the topic.
 // "begin" starts "produce" in the background, and "end" stops that producer and returns its line.
+// "tool FILE CLASS ARGUMENT..." runs one of Kafka's tools, and saves its output in the file.
+import java.io.PrintStream;
 import java.nio.ByteBuffer;
 import java.nio.file.*;
 import java.time.Duration;
@@ -16,6 +19,7 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.*;
+import org.apache.kafka.common.utils.internals.Exit;
 
 public class Clients {
     static final long SECOND_NS = 1_000_000_000, PAUSE_NS = 200_000, TIMEOUT_NS = 120 * SECOND_NS;
@@ -222,20 +226,17 @@ public class Clients {
         return result(consumed.get() - before, System.nanoTime() - start);
     }
 
-    /** Sends one record at a time, and waits for the acknowledgement and any consumer. */
+    /** Sends one record at a time, and waits for the acknowledgement. */
     String synchronous() throws Exception {
         try (var producer = producer()) {
-            var consumer = number("consumers", 0) > 0 ? consumer(0, 1) : null;
             begin = System.nanoTime();
             long end = begin + number("ms", 0) * 1_000_000;
             int sent = 0;
             for (long now = begin; now < end; now = System.nanoTime()) {
                 byte[] value = payloads[sent++ % payloads.length];
                 producer.send(new ProducerRecord<>(topic, value)).get();
-                if (consumer != null) receive(consumer);
                 latencies.add(System.nanoTime() - now);
             }
-            if (consumer != null) close(consumer);
             return result(sent, end - begin);
         }
     }
@@ -297,12 +298,29 @@ public class Clients {
         }
     }
 
+    static String tool(String[] words) throws Exception {
+        PrintStream responses = System.out;
+        Exit.setExitProcedure((code, message) -> {
+            if (code != 0) throw new IllegalStateException(words[2] + " has failed: " + message);
+        });
+        try (var output = new PrintStream(words[1])) {
+            System.setOut(output);
+            Class.forName("org.apache.kafka.tools." + words[2]).getMethod("main", String[].class)
+                .invoke(null, (Object) Arrays.copyOfRange(words, 3, words.length));
+        } finally {
+            System.setOut(responses);
+        }
+        return "";
+    }
+
     public static void main(String[] args) {
         try (var input = new Scanner(System.in)) {
             lines = Files.readAllLines(Path.of(args[0]));
             while (input.hasNextLine()) {
-                String[] words = input.nextLine().split(" ");
-                System.out.println(new Clients(words).run(words[0]));
+                String[] words = input.nextLine().split("\t");
+                String command = words[0];
+                var line = command.equals("tool") ? tool(words) : new Clients(words).run(command);
+                System.out.println(line);
             }
         } catch (Throwable error) {
             error.printStackTrace();

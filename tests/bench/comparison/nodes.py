@@ -11,9 +11,9 @@ from cluster import Cluster, KafkaCluster
 from comparison import limits
 from instruments import cpu_s, memory_mb, written_bytes
 
-# These settings only shorten the pauses before a deletion and before a compaction.
+# These settings only shorten the pauses before a deletion, a compaction and a first rebalance.
 SETTINGS = {"log.segment.delete.delay.ms": 100, "log.cleaner.backoff.ms": 100,
-            "log.retention.check.interval.ms": 1000}
+            "log.retention.check.interval.ms": 1000, "group.initial.rebalance.delay.ms": 0}
 KAFKA_SETTINGS = {**SETTINGS, "log.initial.task.delay.ms": 100}
 COMPILER_NICENESS = -10
 SECTOR_BYTES = 512
@@ -63,6 +63,13 @@ class Nodes(contextlib.ExitStack):
             self.cluster.ms_until(lambda metadata: len(metadata["brokers"]) == len(self.nodes), 1)
         else:
             self.nodes[0].start()
+
+    def forget_tails(self):
+        """chronikd serves the newest gigabytes from its own memory, until it restarts."""
+        for node in self.nodes:
+            if isinstance(node, Chronikd):
+                node.stop()
+                node.start()
 
     def last_messages(self):
         return "\n".join(f"The log of {node.name}:\n{node.output()[-2000:]}" for node in self.nodes)

@@ -1,6 +1,5 @@
 """The workloads on three nodes: three replicas, acks=all, and more data than memory."""
 import contextlib
-import os
 import statistics
 import threading
 import time
@@ -17,13 +16,6 @@ def duration_ms(turn, seconds):
     return int(seconds * 1000 * turn.scale)
 
 
-def machine_ticks():
-    """Returns the time for which the cores have worked, and the time that has passed on them."""
-    with open("/proc/stat", encoding="ascii") as file:
-        ticks = [int(word) for word in file.readline().split()[1:9]]
-    return sum(ticks) - ticks[3] - ticks[4], sum(ticks)
-
-
 def leader_epochs(turn, topic):
     return sum(p["epoch"] for p in turn.broker.cluster.partitions(topic).values())
 
@@ -32,15 +24,12 @@ def produce(turn, settings=(), **arguments):
     """The throughput counts until the consumers have all records, and the disks have them too."""
     broker, topic = turn.broker, arguments["topic"]
     broker.cluster.wait_for_isr(topic, len(broker.nodes))
-    written, epochs, (busy, passed) = broker.device_bytes(), leader_epochs(turn, topic), \
-        machine_ticks()
+    written, epochs = broker.device_bytes(), leader_epochs(turn, topic)
     line = turn.java("produce", settings, **arguments)
-    busy_after, passed_after = machine_ticks()
     began = time.monotonic()
     broker.sync()
     return {**line, "mb_s": line["mb"] / (line["total_s"] + time.monotonic() - began),
             "written": (broker.device_bytes() - written) / 1e6 / line["mb"] / len(broker.nodes),
-            "cores_busy": (busy_after - busy) / (passed_after - passed),
             "new_epochs": leader_epochs(turn, topic) - epochs}
 
 
@@ -97,10 +86,6 @@ def keyed(turn):
                    producers=4, consumers=1, ms=duration_ms(turn, 15))
 
 
-def default(turn):
-    return produce(turn, topic=turn.topic(), ms=duration_ms(turn, 8))
-
-
 def rate(turn, records_s):
     return produce(turn, topic=turn.topic(PARTITIONS), partitions=PARTITIONS, rate=records_s,
                    producers=4, consumers=2, lead_ms=duration_ms(turn, 2),
@@ -115,9 +100,7 @@ def backlog(turn):
     topic, records = turn.topic(PARTITIONS), turn.records(800)
     produce(turn, KEYED, topic=topic, partitions=PARTITIONS, keys=KEYS, records=records)
     turn.settle()
-    for path in turn.broker.files(topic):
-        with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    turn.evict(topic)
     with live_load(turn, turn.topic(12)) as live:
         line = turn.java("consume", topic=topic, partitions=PARTITIONS, consumers=2,
                          records=records)

@@ -10,6 +10,7 @@ A page encloses each table in two comments. The first comment says what the tabl
     <!-- pause results: pauses -->                            a column for each fault
     <!-- end of results -->
 """
+import collections
 import functools
 import pathlib
 import re
@@ -20,7 +21,6 @@ from comparison.results import Results
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "docs" / "develop" / "results.jsonl"
-PLOT = ROOT / "docs" / "develop" / "latency.svg"
 PAUSES = ROOT / "docs" / "develop" / "pauses.svg"
 TABLE = re.compile(r"(<!-- (\w+ )?results: ([^>]*) -->\n).*?(<!-- end of results -->)", re.DOTALL)
 EXHAUSTED = 0.9  # of the cores' time
@@ -34,15 +34,30 @@ def locate(word):
             for member in catalog.members(suite, name) or suite.workloads]
 
 
+def sound(results):
+    """Returns the results without the figures whose runs differ twofold, and without the latencies
+    that were measured on exhausted cores."""
+    turns = collections.defaultdict(list)
+    for r in results:
+        turns[r["disk"], r["workload"], r["broker"]].append(r["figures"])
+
+    def is_sound(runs, key, figure):
+        values = [run[key] for run in runs if key in run]
+        busy = statistics.median(run.get("cores_busy", 0) for run in runs)
+        return max(values) <= 2 * min(values) and (figure.unit != "ms" or busy < EXHAUSTED)
+
+    return [{**r, "figures": {
+        key: r["figures"][key] for key, figure in report.figures_of(r["workload"]).items()
+        if key in r["figures"] and
+        is_sound(turns[r["disk"], r["workload"], r["broker"]], key, figure)}} for r in results]
+
+
 def summary_cell(results, key, figure):
-    """A dagger marks a latency that was measured on exhausted cores."""
     values = [r["figures"][key] * figure.factor for r in results if key in r["figures"]]
-    busy = [result["figures"].get("cores_busy", 0) for result in results]
-    return report.cell(values, figure.unit, False) + \
-        " †" * (bool(values) and figure.unit == "ms" and statistics.median(busy) >= EXHAUSTED)
+    return report.cell(values, figure.unit, False)
 
 
-def summary(results, words, brokers=("chronikd", "kafka")):
+def summary(results, words, brokers=("chronikd", "kafka", "synced")):
     """Empty columns are left out. A suite chooses its own disks, so its rows name no disk."""
     lines = [["workload", "disk", "measurement", *map(report.BROKERS.get, brokers)]]
     for word in words:
@@ -82,10 +97,10 @@ def generated():
     results = Results(RESULTS)
 
     def table(match):
-        lines = FORMS[match[2]](results, match[3].split())
+        shown = results if match[2] == "pause " else sound(results)
+        lines = FORMS[match[2]](shown, match[3].split())
         return match[1] + "\n".join(lines).strip() + "\n" + match[4]
 
-    yield PLOT, report.plot(results)
     yield PAUSES, pause_report.chart(results, [name for _, name in locate("pauses")])
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))):
         yield page, TABLE.sub(table, page.read_text("utf-8"))

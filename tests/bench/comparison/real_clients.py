@@ -1,6 +1,6 @@
 """Without a suite, chronikd is compared with Apache Kafka 4.4, using Java clients and librdkafka.
-The default is the set main. The prefix "volume:" runs a workload on the model of a cloud volume.
-That prefix and the workloads on three nodes require root."""
+The default is the set main, which runs Kafka's own tools. The prefix "volume:" runs a workload on
+the model of a cloud volume. That prefix and the workloads on three nodes require root."""
 import contextlib
 import itertools
 import mmap

@@ -30,6 +30,7 @@ FIGURES = {
     "before_p99_us": ("latency before, p99", "ms", 1e-3, False),
     "neighbour_p50_us": ("latency of the small records, p50", "ms", 1e-3, False),
     "neighbour_p99_us": ("latency of the small records, p99", "ms", 1e-3, False),
+    "live_p50_us": ("latency of the live records, p50", "ms", 1e-3, False),
     "live_p99_us": ("latency of the live records, p99", "ms", 1e-3, False),
     **{f"{name}_us": (f"latency, {name}", "ms", 1e-3, False)
        for name in ("mean", "p50", "p99", "p99.9", "max")},

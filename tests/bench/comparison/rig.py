@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import json
+import os
 import pathlib
 import random
 import subprocess
@@ -27,6 +28,13 @@ def write_payloads(file):
                      for _ in range(11)]
             order = {"id": f"{draw.getrandbits(128):032x}", "items": items}
             print(json.dumps(order).ljust(RECORD_BYTES), file=out)
+
+
+def machine_ticks():
+    """Returns the time for which the cores have worked, and the time that has passed on them."""
+    with open("/proc/stat", encoding="ascii") as file:
+        ticks = [int(word) for word in file.readline().split()[1:9]]
+    return sum(ticks) - ticks[3] - ticks[4], sum(ticks)
 
 
 def wait_for(condition, what):
@@ -59,8 +67,11 @@ class Rig(contextlib.AbstractContextManager):
         self.jvm.wait()
 
     def java(self, broker, command, settings=(), **arguments):
-        print(command, f"address={broker.address}", *(f"+{s}" for s in settings),
-              *(f"{k}={v}" for k, v in arguments.items()), file=self.jvm.stdin, flush=True)
+        return self.call(broker, command, f"address={broker.address}", *(f"+{s}" for s in settings),
+                         *(f"{k}={v}" for k, v in arguments.items()))
+
+    def call(self, broker, command, *words):
+        print(command, *words, sep="\t", file=self.jvm.stdin, flush=True)
         line = self.jvm.stdout.readline()
         if not line:
             raise RuntimeError(f"the Java client failed in '{command}' on {broker.name}")
@@ -90,18 +101,27 @@ class Turn:
     def records(self, megabytes):
         return int(megabytes * 1e6 * self.scale / RECORD_BYTES)
 
-    def topic(self, partitions=1, settings=()):
+    def topic(self, partitions=1, settings=(), syncs=True):
         """Creates a topic with a replica on every node."""
         self.topics.append(next(self.rig.topics))
-        self.java("create", [*settings, *["flush.messages=1"] * (self.name == "synced")],
+        self.java("create", [*settings, *["flush.messages=1"] * (syncs and self.name == "synced")],
                   topic=self.topics[-1], partitions=partitions, replicas=len(self.broker.nodes))
         return self.topics[-1]
 
     def timed(self, function, *args, **arguments):
-        """Adds the broker's CPU time to the figures that the function returns."""
-        before = self.broker.cpu_s()
+        """Adds the broker's CPU time and the machine's load to the function's figures."""
+        before, (busy, passed) = self.broker.cpu_s(), machine_ticks()
         line = function(*args, **arguments)
-        return {**line, "cpu_s": self.broker.cpu_s() - before}
+        busy_after, passed_after = machine_ticks()
+        return {**line, "cpu_s": self.broker.cpu_s() - before,
+                "cores_busy": (busy_after - busy) / max(passed_after - passed, 1)}
+
+    def tool(self, name, *arguments):
+        """Runs one of Kafka's tools, and returns its output."""
+        output = self.rig.work / "output"
+        self.rig.call(self.broker, "tool", output, name, "--bootstrap-server", self.broker.address,
+                      *arguments)
+        return output.read_text("utf-8")
 
     def java(self, command, settings=(), **arguments):
         return self.timed(self.rig.java, self.broker, command, settings, **arguments)
@@ -120,6 +140,12 @@ class Turn:
 
     def files(self, topic):
         return [path.name for path in self.broker.files(topic)]
+
+    def evict(self, topic):
+        """Removes a topic that has settled from the page cache."""
+        for path in self.broker.files(topic):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def settle(self):
         """Waits until the broker has stopped writing and its file systems have no dirty pages."""

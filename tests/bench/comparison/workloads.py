@@ -1,13 +1,12 @@
 """The workloads of tests/bench/compare. Each function takes a Turn and returns its figures. This
-file has the functions for one node, and production.py has those for three nodes."""
-import re
-import subprocess
+file has the functions for one node, production.py has those for three nodes, and kafka_tools.py has
+those that run Kafka's own tools."""
 import time
 from functools import partial
 
-from comparison import production
+from comparison import kafka_tools, production
 from comparison.declarations import THROUGHPUT, Workload
-from comparison.rig import RECORD_BYTES, wait_for
+from comparison.rig import wait_for
 
 LARGE = ["batch.size=1000000"]
 STEADY = ["linger.ms=1", "batch.size=1048576"]  # as in the OpenMessaging benchmark
@@ -22,22 +21,8 @@ def saturate(turn, settings=(), partitions=1, consumers=0):
                      consumers=consumers, ms=turn.ms, records=turn.records(MEGABYTES_MAX))
 
 
-def large_batches(turn):
-    bare = turn.rig.tools.run("diskloop", turn.broker.disks[0] / "bare", 1 << 20,
-                              min(turn.ms, 1500), "append")["mb_s"]
-    turn.settle()
-    line = saturate(turn, LARGE)
-    return {**line, "bare_mb_s": bare, "of_bare": line["mb_s"] / bare}
-
-
-def read(turn, settings, megabytes):
-    topic, records = turn.topic(), turn.records(megabytes)
-    turn.java("produce", settings, topic=topic, records=records)
-    return turn.java("consume", topic=topic, records=records)
-
-
-def synchronous(turn, settings=(), consumers=0):
-    return turn.java("synchronous", settings, topic=turn.topic(), consumers=consumers, ms=turn.ms)
+def synchronous(turn, settings=()):
+    return turn.java("synchronous", settings, topic=turn.topic(), ms=turn.ms)
 
 
 def steady(turn, rate, settings=STEADY, partitions=16):
@@ -74,21 +59,6 @@ def first_writes(turn, megabytes, rate=0):
     return {**line, "amplification": turn.broker.written_bytes() / 1e6 / line["mb"]}
 
 
-def first_run(turn):
-    topic, records = turn.topic(), turn.records(100)
-
-    def run_tool():
-        output = subprocess.run(
-            ["java", "-Xmx512M", "-cp", turn.rig.class_path,
-             "org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records",
-             str(records), "--payload-file", turn.rig.payloads, "--throughput", "-1",
-             "--bootstrap-server", turn.broker.address],
-            stdout=subprocess.PIPE, text=True, check=True).stdout
-        sent, rate = re.findall(r"(\d+) records sent, ([\d.]+) records/sec", output)[-1]
-        return {"mb": int(sent) * RECORD_BYTES / 1e6, "mb_s": float(rate) * RECORD_BYTES / 1e6}
-    return turn.timed(run_tool)
-
-
 def rdkafka_produce(turn, settings=()):
     return turn.rdkafka("produce", settings, topic=turn.topic(), ms=turn.ms,
                         records=turn.records(MEGABYTES_MAX))
@@ -108,11 +78,37 @@ def rdkafka_read(turn):
                         topic=topic, records=records)
 
 
-def on_three_nodes(title, function, figures):
+def on_three_nodes(title, function, figures=THROUGHPUT):
     return Workload(title, function, figures, nodes=3)
 
 
+KEYED = {"partitions": 100, "keyed": True}
 WORKLOADS = {
+    "defaults": Workload("a producer with the default settings",
+                         partial(kafka_tools.produce, megabytes=500)),
+    "large": Workload("batches of 128 KiB",
+                      partial(kafka_tools.produce, megabytes=1500, settings=kafka_tools.LARGE)),
+    "keys": Workload("keyed records to 100 partitions",
+                     partial(kafka_tools.produce, megabytes=1200, **KEYED)),
+    "throttled": Workload("keyed records, while the node stops for 15 ms in every 100 ms",
+                          partial(kafka_tools.throttled, megabytes=1200, **KEYED)),
+    "end-to-end": Workload("one record at a time, from the producer to a consumer",
+                           kafka_tools.end_to_end, ("mean_us", "cpu_s_gb")),
+    "read-backlog": Workload("reading 16 partitions from the disk, beside 200 records/s",
+                             partial(kafka_tools.read, partitions=16, beside_producer=True),
+                             (*THROUGHPUT, "live_p50_us", "live_p99_us")),
+    "read-disk": Workload("reading one partition from the disk", kafka_tools.read),
+    "read-cache": Workload("reading one partition from the page cache",
+                           partial(kafka_tools.read, from_disk=False)),
+    "default": on_three_nodes("three nodes, a producer with the default settings",
+                              partial(kafka_tools.produce, megabytes=300)),
+    "three-large": on_three_nodes(
+        "three nodes, batches of 128 KiB",
+        partial(kafka_tools.produce, megabytes=800, settings=kafka_tools.LARGE)),
+    "three-keys": on_three_nodes("three nodes, keyed records to 100 partitions",
+                                 partial(kafka_tools.produce, megabytes=600, **KEYED)),
+    "three-end-to-end": on_three_nodes("three nodes, one record at a time, to a consumer",
+                                       kafka_tools.end_to_end, ("mean_us", "cpu_s_gb")),
     "sustained": on_three_nodes(
         "batches of 128 KiB at full speed, beside 100 small records/s", production.sustained,
         (*THROUGHPUT, "neighbour_p50_us", "neighbour_p99_us", "written", "of_bare")),
@@ -120,8 +116,6 @@ WORKLOADS = {
                            ("mb_s", "slowest_period", "memory_growth", "new_epochs")),
     "keyed": on_three_nodes("keyed records to 100 partitions at full speed", production.keyed,
                             (*THROUGHPUT, "written")),
-    "default": on_three_nodes("a producer with the default settings", production.default,
-                              (*THROUGHPUT, "written")),
     "backlog": on_three_nodes("reading a backlog from the disk, beside 5,000 records/s",
                               production.backlog, (*THROUGHPUT, "live_p99_us")),
     **{f"rate-{rate}": on_three_nodes(f"{rate:,} records/s to 100 partitions",
@@ -134,9 +128,6 @@ WORKLOADS = {
                               ("restart_s", "p99_us", "max_us")),
     "bare": Workload("a bare loop of 500 durable writes/s, beside an idle broker", production.bare,
                      ("p50_us", "p99_us", "p99.9_us"), with_kafka=False, nodes=3),
-    "first-run": Workload("kafka-producer-perf-test sends 100 MB from a new JVM to a new broker",
-                          first_run, needs_new_broker=True),
-    "defaults": Workload("a producer with the default settings", saturate),
     "acks-1": Workload("a producer with acks=1", partial(saturate, settings=["acks=1"])),
     **{codec: Workload(f"a producer with {codec}",
                        partial(saturate, settings=[f"compression.type={codec}"]))
@@ -144,18 +135,7 @@ WORKLOADS = {
     "partitions": Workload("16 partitions", partial(saturate, partitions=16)),
     "consumers": Workload("16 partitions, divided between two consumers",
                           partial(saturate, partitions=16, consumers=2)),
-    "large": Workload("batches of 1 MB", large_batches, (*THROUGHPUT, "of_bare")),
-    "read-defaults": Workload("reading 200 MB that a default producer just wrote",
-                              partial(read, settings=[], megabytes=200)),
-    "read-large": Workload("reading 500 MB that were just written in batches of 1 MB",
-                           partial(read, settings=LARGE, megabytes=500)),
-    "end-to-end": Workload("one record at a time, from the producer to a consumer",
-                           partial(synchronous, settings=["linger.ms=0"], consumers=1),
-                           ("mean_us", "p99_us", "cpu_s_gb")),
     "sync-defaults": Workload("a synchronous sender", synchronous, ("p50_us", "p99_us")),
-    "sync": Workload("a synchronous sender with linger.ms=0",
-                     partial(synchronous, settings=["linger.ms=0"]),
-                     ("p50_us", "p99_us", "cpu_s_gb")),
     **{f"steady-{n}": Workload(f"{n},000 records/s to 16 partitions",
                                partial(steady, rate=n * 1000), LATENCY)
        for n in range(10, 101, 10)},
@@ -179,17 +159,12 @@ WORKLOADS = {
 }
 
 SETS = {
-    "production": "sustained keyed default backlog rate-500 rate-50000 bare volume:sustained "
-                  "volume:keyed volume:default volume:backlog volume:rate-20000 volume:lone",
-    "one-node": "defaults zstd consumers large read-defaults read-large sync steady-10 steady-30 "
-                "steady-70 compaction first-writes rdkafka-defaults volume:defaults "
-                "volume:partitions volume:large volume:sync volume:steady-10 volume:steady-30 "
-                "volume:steady-70",
-    "main": "steady-50 zstd consumers large read-large compaction first-writes volume:steady-10 "
-            "volume:steady-30 volume:steady-60 volume:read-large",
-    "more-local": "first-run defaults acks-1 lz4 read-defaults end-to-end sync wide",
-    "more-volume": "volume:defaults volume:acks-1 volume:partitions volume:large "
-                   "volume:sync-defaults volume:sync volume:end-to-end volume:steady-70",
+    "main": "default three-large three-keys three-end-to-end defaults large keys throttled "
+            "end-to-end read-backlog read-disk read-cache",
+    "production": "sustained backlog rate-500 volume:sustained volume:keyed volume:backlog "
+                  "volume:lone",
+    "one-node": "zstd consumers steady-30 compaction first-writes rdkafka-defaults "
+                "volume:defaults volume:partitions volume:steady-30 volume:steady-70",
     "rdkafka": "rdkafka-defaults rdkafka-zstd rdkafka-steady rdkafka-read",
     "curve": " ".join(f"{disk}steady-{n}" for disk in ("", "volume:") for n in range(10, 71, 10)),
 }
