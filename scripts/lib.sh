@@ -106,7 +106,7 @@ is_usable_raft() {
 
 # Where apt has the release $1 from.
 release_uri() {
-    LC_ALL=C apt-cache policy base-files |
+    LC_ALL=C apt-cache policy |
         awk -v suite="$1/main" '$3 == suite { sub(/\/$/, "", $2); print $2; exit }'
 }
 
@@ -122,16 +122,18 @@ codename() {
     echo "${name:-$(os_release VERSION_CODENAME)}"
 }
 
-# write_source FOLDER SUITE COMPONENT: copies this machine's apt source, with another suite.
+# write_source FOLDER SUITE COMPONENT [SUFFIX]: copies this machine's apt source of its release, or
+# of the suite with that suffix, with another suite.
 write_source() {
     local release uri file form
-    release=$(codename)
+    release=$(codename)${4:-}
     uri=$(release_uri "$release")
     for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.{sources,list}; do
         [ -e "$file" ] || continue
         form=${file##*.}
         awk -v release="$release" -v uri="$uri" -v suite="$2" -v component="$3" \
-            -f "$ROOT/scripts/suite-$form.awk" "$file" >"$1/raft.$form" && return 0
+            -f "$ROOT/scripts/suite-$form.awk" "$file" >"$1/$2.$form" && return 0
+        rm "$1/$2.$form"
     done
     return 1
 }

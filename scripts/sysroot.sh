@@ -1,23 +1,28 @@
-# Packages of another architecture, unpacked into folders: nothing on this machine changes. Sourced
-# by scripts/package, after lib.sh.
+# Packages of another architecture or release, unpacked into folders: nothing on this machine
+# changes. Sourced by scripts/package, after lib.sh.
 #
 #   make_sysroot ARCH FOLDER       root/             what a build links with
 #                                  toolchain.cmake   how CMake builds with it
 #                                  admin/            what dpkg-shlibdeps asks about it
 #                                  apt/              apt's state, for apt_for
+#   make_image_root ARCH FOLDER    the same without the toolchain, from $IMAGE_RELEASE
 
 # shellcheck shell=bash
 
-# apt-get with this machine's sources, for another architecture: apt_for ARCH STATE COMMAND...
+IMAGE_RELEASE=trixie # Its OpenSSL 3.5 uses the widest vectors for AES.
+
+# apt-get with the sources in STATE/sources, or else this machine's: apt_for ARCH STATE COMMAND...
 apt_for() {
-    local arch=$1 state=$2
+    local arch=$1 state=$2 sources=()
     shift 2
+    [ ! -d "$state/sources" ] ||
+        sources=(-o Dir::Etc::SourceList=/dev/null -o "Dir::Etc::SourceParts=$state/sources")
     mkdir -p "$state/lists/partial" "$state/archives/partial"
     touch "$state/status"
     apt-get -q -o "APT::Architecture=$arch" -o "APT::Architectures::=$arch" \
         -o "Dir::State::lists=$state/lists" -o "Dir::State::status=$state/status" \
         -o "Dir::Cache::archives=$state/archives" -o Dir::Cache::pkgcache= \
-        -o Dir::Cache::srcpkgcache= -o APT::Sandbox::User=root "$@"
+        -o Dir::Cache::srcpkgcache= -o APT::Sandbox::User=root "${sources[@]}" "$@"
 }
 
 # What the build's packages bring for linking, in the versions that this machine has.
@@ -65,21 +70,17 @@ set(CMAKE_CROSSCOMPILING_EMULATOR qemu-${triplet%%-*}-static;-L;$root)
 END
 }
 
-make_sysroot() {
-    local arch=$1 folder=$2 triplet packages deb link
+# unpack_packages ARCH FOLDER PACKAGE...
+unpack_packages() {
+    local arch=$1 folder=$2 deb link
     local root=$folder/root admin=$folder/admin
-    triplet=$(dpkg-architecture -a "$arch" -q DEB_HOST_MULTIARCH 2>/dev/null)
-    need_packages "g++-${triplet/_/-}" qemu-user-static
-    [ ! -f "$folder/toolchain.cmake" ] || return 0
-    say "unpacking libraries for $arch"
-    rm -rf "$root" "$admin"
+    rm -rf "$root" "$admin" "$folder/apt/archives"
     mkdir -p "$root" "$admin/info" "$admin/updates" "$admin/triggers"
     printf '%s\n' "$(dpkg --print-architecture)" "$arch" >"$admin/arch"
     echo 1 >"$admin/info/format"
-    read -rd '' -a packages < <(sysroot_packages) || true
     apt_for "$arch" "$folder/apt" update >/dev/null
-    apt_for "$arch" "$folder/apt" install -y --download-only --no-install-recommends \
-        "${packages[@]}" >/dev/null
+    apt_for "$arch" "$folder/apt" install -y --download-only --no-install-recommends "${@:3}" \
+        >/dev/null
     for deb in "$folder"/apt/archives/*.deb; do
         dpkg-deb -x "$deb" "$root"
         note_package "$deb" "$root" "$admin"
@@ -88,5 +89,29 @@ make_sysroot() {
     find "$root" -type l -lname '/*' | while read -r link; do
         ln -sfn "$root$(readlink "$link")" "$link"
     done
-    write_toolchain "$triplet" "$root" >"$folder/toolchain.cmake"
+}
+
+make_sysroot() {
+    local arch=$1 folder=$2 triplet packages
+    triplet=$(dpkg-architecture -a "$arch" -q DEB_HOST_MULTIARCH 2>/dev/null)
+    need_packages "g++-${triplet/_/-}" qemu-user-static
+    [ ! -f "$folder/toolchain.cmake" ] || return 0
+    say "unpacking libraries for $arch"
+    read -rd '' -a packages < <(sysroot_packages) || true
+    unpack_packages "$arch" "$folder" "${packages[@]}"
+    write_toolchain "$triplet" "$folder/root" >"$folder/toolchain.cmake"
+}
+
+# The packages are unpacked anew each time, so that an image has the latest security updates.
+make_image_root() {
+    local arch=$1 folder=$2 packages
+    local sources=$folder/apt/sources
+    say "unpacking the libraries of Debian $IMAGE_RELEASE for $arch"
+    mkdir -p "$sources"
+    write_source "$sources" $IMAGE_RELEASE main ||
+        die "apt has no source of Debian: use --own-libraries"
+    write_source "$sources" $IMAGE_RELEASE-security main -security ||
+        say "apt has no source of security updates, so the image lacks them"
+    read -rd '' -a packages < <(sysroot_packages | grep -v ^libraft) || true
+    unpack_packages "$arch" "$folder" "${packages[@]}"
 }
