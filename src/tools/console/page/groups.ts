@@ -300,7 +300,7 @@ export function group({ root, path, signal }: Page): void {
                 cell: (commit) => (commit.behind_ms ? span(commit.behind_ms) : "\u2013"),
                 order: (commit) => commit.behind_ms,
             },
-            verdicts((commit) => [commit.verdict, commit.warning]),
+            { ...verdicts<Commit>((commit) => [commit.verdict, commit.warning]), kind: "state" },
             {
                 title: "Relative lag",
                 kind: "minor",

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,6 +66,11 @@ func runFranz(brokers []string) {
 		time.Sleep(300 * time.Millisecond)
 		if session != nil {
 			_, err = session.End(ctx, kgo.TryCommit)
+			if dial := new(net.OpError); errors.As(err, &dial) { // it has met the killed node
+				fmt.Println("again", err)
+				session.Close()
+				runFranz(brokers)
+			}
 			must(err)
 		} else if err = client.CommitRecords(ctx, done...); err != nil {
 			fmt.Println("refused", err)
