@@ -53,18 +53,29 @@ static void assigned_of_consumer(struct assigned_walk *walk, const struct assign
     }
 }
 
+/* Takes the active tasks of one subtopology, so that each of its inputs is looked up only once. */
+static void assigned_of_subtopology(struct assigned_walk *walk, const struct subtopology *sub,
+                                    const struct task *tasks, size_t n_tasks)
+{
+    for (int32_t i = 0; i < sub->n_inputs && walk->n++ < ASSIGNED_MAX; i++) {
+        walk->at.topic = image_topic(walk->image, sub->inputs[i]->name);
+        for (size_t k = 0; walk->at.topic != NULL && k < n_tasks; k++) {
+            assigned_take(walk, tasks[k].role == TASK_ACTIVE ? tasks[k].partition : -1);
+        }
+    }
+}
+
 static void assigned_of_streams(struct assigned_walk *walk, const struct tasks *set)
 {
     const struct topology *topology = walk->group->streams->topology;
-    for (const struct task *t = set->at; topology != NULL && set->n > 0 && t < set->at + set->n;
-         t++) {
-        if (t->role != TASK_ACTIVE || t->subtopology >= topology->n_subtopologies) {
-            continue;
+    for (size_t from = 0, to = 0; topology != NULL && from < set->n; from = to) {
+        const struct task *first = &set->at[from];
+        while (to < set->n && set->at[to].subtopology == first->subtopology) {
+            to++;
         }
-        const struct subtopology *sub = &topology->subtopologies[t->subtopology];
-        for (int32_t i = 0; i < sub->n_inputs && walk->n < ASSIGNED_MAX; i++) {
-            walk->at.topic = image_topic(walk->image, sub->inputs[i]->name);
-            assigned_take(walk, t->partition);
+        if (first->subtopology < topology->n_subtopologies) {
+            assigned_of_subtopology(walk, &topology->subtopologies[first->subtopology], first,
+                                    to - from);
         }
     }
 }
