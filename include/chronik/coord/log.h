@@ -86,6 +86,7 @@ struct coord_wait {
 struct coord_work {
     uint64_t offset_commits, rebalances;
     uint64_t members, parked; /* of consumer and streams groups, and their parked heartbeats */
+    uint64_t tracks;          /* histories of a group in a partition */
     struct diag_limit change_lines; /* log lines about joins, leaves and rebalances */
     struct group_monitor *monitor;  /* NULL unless the coordinators run */
 };

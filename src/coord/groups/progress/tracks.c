@@ -2,13 +2,16 @@
  *
  * A consumer that is stuck must be told from a job that runs only at night. So the time for which
  * records wait counts only while the partition is attended: see track_is_attended(). Tracks are not
- * in the log, and use only memory that committed offsets are far from needing. */
+ * in the log. Their memory has its own limit, so that they never cause a commit to be refused. */
 #include "survey.h"
 
 #include <chronik/coord/fetch_runs.h>
 #include <chronik/io/cidr.h>
 
-enum { RISES_MIN = 3 }; /* fewer may be a single burst of records */
+enum {
+    RISES_MIN = 3,   /* fewer may be a single burst of records */
+    TRACKS_PART = 4, /* all tracks may take this fraction of what committed offsets may take */
+};
 
 struct track_key {
     const struct uuid *topic_id;
@@ -38,8 +41,9 @@ static struct track *track_get(struct group *group, const struct image_topic *to
     uint64_t hash =
         hash_bytes(group->groups->seed + (uint32_t)partition, &topic->id, sizeof topic->id);
     struct map_node *node = map_find(&group->tracks, hash, track_is, &key);
-    const struct account *account = group->kept.account;
-    if (node != NULL || !creates || account->used > account->max / 2) {
+    struct coord_work *work = group->groups->log->work;
+    if (node != NULL || !creates ||
+        work->tracks >= group->kept.account->max / TRACKS_PART / track_cost()) {
         return node != NULL ? container_of(node, struct track, node) : NULL;
     }
     struct track *track = mem_alloc(sizeof *track);
@@ -47,14 +51,15 @@ static struct track *track_get(struct group *group, const struct image_topic *to
         .topic_id = topic->id, .partition = partition, .committed = -1, .assigned_end = -1
     };
     map_insert(&group->tracks, &track->node, hash);
-    account_charge(&group->kept, track_cost());
+    work->tracks++;
     return track;
 }
 
 static void track_free(struct group *group, struct track *track)
 {
     map_remove(&group->tracks, &track->node);
-    account_refund(&group->kept, track_cost());
+    check(group->groups->log->work->tracks > 0);
+    group->groups->log->work->tracks--;
     free(track);
 }
 
