@@ -448,6 +448,13 @@ static void a_damaged_group_in_the_middle_of_the_journal_is_reported(void **stat
     damage_case_release(&s);
 }
 
+static bool has_checkpointed_everything(struct fixture *fx)
+{
+    const struct checkpoints *checkpoints = &fx->store->checkpoints;
+    return fx->store->stats.checkpoints > 0 && checkpoints->running == NULL &&
+           checkpoints->first_change_ns == 0;
+}
+
 static void a_missing_journal_or_checkpoint_is_reported(void **state)
 {
     struct damage_case s;
@@ -469,7 +476,7 @@ static void a_missing_journal_or_checkpoint_is_reported(void **state)
     s.fx.config.checkpoint_idle_ns = NS_PER_MS;
     fixture_crash(&s.fx);
     fixture_open(&s.fx);
-    fixture_run_ms(&s.fx, 100); /* a checkpoint */
+    fixture_run(&s.fx, has_checkpointed_everything);
     fixture_crash(&s.fx);
     assert_int_equal(dir_remove_all(journal), 0);
     fixture_open(&s.fx);
