@@ -105,12 +105,12 @@ make_sysroot() {
 # The packages are unpacked anew each time, so that an image has the latest security updates.
 make_image_root() {
     local arch=$1 folder=$2 packages
-    local sources=$folder/apt/sources
+    local copies=$folder/apt/sources
     say "unpacking the libraries of Debian $IMAGE_RELEASE for $arch"
-    mkdir -p "$sources"
-    write_source "$sources" $IMAGE_RELEASE main ||
+    mkdir -p "$copies"
+    write_source "$copies" $IMAGE_RELEASE main ||
         die "apt has no source of Debian: use --own-libraries"
-    write_source "$sources" $IMAGE_RELEASE-security main -security ||
+    write_source "$copies" $IMAGE_RELEASE-security main -security ||
         say "apt has no source of security updates, so the image lacks them"
     read -rd '' -a packages < <(sysroot_packages | grep -v ^libraft) || true
     unpack_packages "$arch" "$folder" "${packages[@]}"
