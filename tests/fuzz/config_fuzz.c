@@ -6,6 +6,7 @@
  * file, or changes of a topic: then the first byte of each line is the operation. */
 #include <chronik/base/properties.h>
 #include <chronik/broker/options.h>
+#include <chronik/meta/features.h>
 
 #include <string.h>
 
@@ -135,7 +136,8 @@ static void fuzz_changes(enum config_scope scope, struct text input)
     struct config_op ops[LINES_MAX];
     struct image_configs own = { 0 };
     struct config_layers below = { 0 };
-    struct config_target target = { scope, scope == CONFIG_BROKER, &own, &below, .may_tier = true };
+    struct config_target target = { scope,  scope == CONFIG_BROKER, &own,
+                                    &below, .level = LEVEL_MAX,     .may_tier = true };
     struct config_changes changes;
     struct topic_config config;
     struct arena arena;

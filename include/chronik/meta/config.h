@@ -83,6 +83,7 @@ struct config_def {
     const char *at_least, *at_most; /* broker configs that bound a group config; NULL: none */
     const char *unused;             /* why it changes nothing here; NULL: it is honoured */
     const char *doc;
+    int16_t level; /* the format level from which a request may set it */
 };
 
 /* The rows by name: SETTING_NUM_PARTITIONS is num.partitions of a broker, TOPIC_SETTING_SEGMENT_MS
@@ -344,8 +345,7 @@ struct config_target {
     bool all_brokers;                  /* with CONFIG_BROKER */
     const struct image_configs *own;   /* what is set now; NULL: nothing */
     const struct config_layers *below; /* what it inherits from; its own layer is ignored */
-    bool lacks_registry;               /* the cluster is below LEVEL_OF_REGISTRY */
-    bool lacks_protection;             /* the cluster is below LEVEL_OF_RECOVERY */
+    int16_t level;                     /* the cluster's format level */
     bool holds_schemas;                /* the schema registry is using this topic */
     bool may_tier;                     /* a topic may get remote.storage.enable=true */
     const char *tiering_fault;         /* why it may not; NULL: the cluster has no bucket */
@@ -365,9 +365,9 @@ struct image_configs config_set_changed(const struct image_configs *set,
                                         const struct config_changes *changes);
 
 /* Works out what the operations change, all or nothing. KAFKA_NONE and `*ret_changes`, or a message
- * and INVALID_CONFIG (unknown name, bad value, contradiction, list operation on something else) or
- * INVALID_REQUEST (null value, name twice, not to be changed at run time). Changes and message are
- * allocated in `arena`. */
+ * and INVALID_CONFIG (unknown name, bad value, contradiction, list operation on something else,
+ * format level too low) or INVALID_REQUEST (null value, name twice, not to be changed at run time).
+ * Changes and message are allocated in `arena`. */
 enum kafka_error config_alter(const struct config_target *target, const struct config_op *ops,
                               size_t n_ops, struct arena *arena, struct config_changes *ret_changes,
                               struct text *ret_message);

@@ -9,6 +9,7 @@
  * removable. A message never repeats a secret. */
 #include <chronik/meta/config.h>
 
+#include <chronik/meta/features.h>
 #include <chronik/wire/topic_name.h>
 
 struct alter {
@@ -202,6 +203,23 @@ static enum kafka_error check_op(struct alter *a, const struct config_op *op,
     return KAFKA_NONE;
 }
 
+/* Refuses a change that older nodes would ignore. Tools that copy a topic name its defaults too, so
+ * a topic may always get the default of a setting that it cannot inherit: that has no effect. */
+static enum kafka_error config_alter_check_level(struct alter *a,
+                                                 const struct config_change *change)
+{
+    const struct config_def *def = config_find(a->target->scope, change->name);
+    if (change->value.data == NULL || a->target->level >= def->level ||
+        (def->scope == CONFIG_TOPIC && def->synonyms[0].name == NULL &&
+         text_equal(change->value, text_of(def->value)))) {
+        return KAFKA_NONE;
+    }
+    return REFUSE(a, KAFKA_INVALID_CONFIG,
+                  "%s is available from " LEVEL_FEATURE " %d on: raise it first (chronikctl "
+                  "upgrade). Older nodes would ignore this change.",
+                  def->name, (int)def->level);
+}
+
 /* Returns true if a local retention limit exceeds the limit of the whole log. */
 static bool exceeds_retention(int64_t local, int64_t whole)
 {
@@ -261,17 +279,6 @@ static enum kafka_error check_log_settings(struct alter *a, const struct config_
         return REFUSE(a, KAFKA_INVALID_CONFIG,
                       "The schema registry lives in this topic, and retention would delete "
                       "schemas: it needs cleanup.policy=compact.");
-    }
-    if (a->target->lacks_protection && config.is_protected) {
-        return REFUSE(a, KAFKA_INVALID_CONFIG,
-                      "Older nodes would ignore chronik.deletion.protection: finish the upgrade "
-                      "first (chronikctl upgrade).");
-    }
-    if (a->target->lacks_registry &&
-        (config.key_schemas.is_checked || config.value_schemas.is_checked)) {
-        return REFUSE(
-            a, KAFKA_INVALID_CONFIG,
-            "Schema validation needs the registry: finish the upgrade first (chronikctl upgrade).");
     }
     return a->target->scope == CONFIG_TOPIC ? check_tiering(a, &config) : KAFKA_NONE;
 }
@@ -381,6 +388,12 @@ static enum kafka_error config_alter_run(struct alter *a, const struct config_op
         }
         if (!text_equal(value, text_of(config_set_get(a->target->own, sorted[i].name)))) {
             a->changes.items[a->changes.n++] = (struct config_change){ sorted[i].name, value };
+        }
+    }
+    for (size_t i = 0; i < a->changes.n; i++) {
+        enum kafka_error error = config_alter_check_level(a, &a->changes.items[i]);
+        if (error != KAFKA_NONE) {
+            return error;
         }
     }
     return check_together(a);

@@ -51,7 +51,11 @@ static void write_row(const struct config_def *def, struct buf *out)
     write_allowed(def, out);
     buf_printf(out, " | ");
     write_third(def, out);
-    buf_printf(out, " | %s |\n", def->doc);
+    buf_printf(out, " | %s", def->doc);
+    if (def->level > 0) {
+        buf_printf(out, " Needs format level %d.", (int)def->level);
+    }
+    buf_printf(out, " |\n");
 }
 
 /* ---- subjects ---------------------------------------------------------------------------------*/
@@ -146,6 +150,8 @@ void config_document(struct buf *out)
         "4. the environment\n"
         "5. the properties file\n"
         "6. the default\n\n"
+        "A request cannot set a setting until the cluster has the [format "
+        "level](upgrading.md#until-the-level-is-raised) that the setting needs.\n\n"
         "In the properties file and the environment, a value may contain references. `${env:NAME}` "
         "stands for an environment variable, `${file:PATH:KEY}` for an entry of another properties "
         "file, and `${dir:PATH:FILE}` for the contents of a file. A variable or file with only one "

@@ -4,6 +4,8 @@
  * so that a search is a binary one. */
 #include <chronik/meta/config.h>
 
+#include <chronik/meta/features.h>
+
 /* Why a setting changes nothing here: complete sentences for docs/operate/config.md. */
 #define ALWAYS_CONTROLLED "A clean stop always hands leadership over first."
 #define ALWAYS_DURABLE    "Every acknowledged record is on stable storage already."
@@ -60,10 +62,13 @@
 #define HONOURED    NULL
 #define UNUSED(why) why
 
+/* level: this column is optional, so the rows' macros take it together with the description */
+#define SINCE(level_) .level = level_
+
 static const struct config_def TOPICS[] = {
-#define TOPIC(key, name_, type_, value_, allowed, synonyms_, effect, doc_)                         \
+#define TOPIC(key, name_, type_, value_, allowed, synonyms_, effect, ...)                          \
     { .name = name_, .type = CONFIG_##type_, .scope = CONFIG_TOPIC, .update = CONFIG_CLUSTER_WIDE, \
-      .value = value_, allowed, .synonyms = synonyms_, .unused = effect, .doc = doc_ },
+      .value = value_, allowed, .synonyms = synonyms_, .unused = effect, .doc = __VA_ARGS__ },
 #define BROKER(...)
 #define GROUP(...)
 #include <chronik/meta/config.def>
@@ -74,9 +79,9 @@ static const struct config_def TOPICS[] = {
 
 static const struct config_def BROKERS[] = {
 #define TOPIC(...)
-#define BROKER(key, name_, type_, value_, allowed, update_, effect, doc_)                          \
+#define BROKER(key, name_, type_, value_, allowed, update_, effect, ...)                           \
     { .name = name_, .type = CONFIG_##type_, .scope = CONFIG_BROKER, .update = update_,            \
-      .value = value_, allowed, .unused = effect, .doc = doc_ },
+      .value = value_, allowed, .unused = effect, .doc = __VA_ARGS__ },
 #define GROUP(...)
 #include <chronik/meta/config.def>
 #undef TOPIC
@@ -87,9 +92,10 @@ static const struct config_def BROKERS[] = {
 static const struct config_def GROUPS[] = {
 #define TOPIC(...)
 #define BROKER(...)
-#define GROUP(key, name_, type_, value_, allowed, synonyms_, bounds, effect, doc_)                 \
+#define GROUP(key, name_, type_, value_, allowed, synonyms_, bounds, effect, ...)                  \
     { .name = name_, .type = CONFIG_##type_, .scope = CONFIG_GROUP, .update = CONFIG_CLUSTER_WIDE, \
-      .value = value_, allowed, .synonyms = synonyms_, bounds, .unused = effect, .doc = doc_ },
+      .value = value_, allowed, .synonyms = synonyms_, bounds, .unused = effect,                   \
+      .doc = __VA_ARGS__ },
 #include <chronik/meta/config.def>
 #undef TOPIC
 #undef GROUP

@@ -2,6 +2,7 @@
 #include "../../support/test.h"
 
 #include <chronik/meta/config.h>
+#include <chronik/meta/features.h>
 
 #include <stdbool.h>
 
@@ -562,9 +563,9 @@ struct outcome {
 
 static struct outcome alter(struct fixture *s, bool replace, const struct config_op *ops, size_t n)
 {
-    const struct config_target target = { .scope = CONFIG_TOPIC,
-                                          .own = &s->topic,
-                                          .below = &s->layers };
+    const struct config_target target = {
+        .scope = CONFIG_TOPIC, .own = &s->topic, .below = &s->layers, .level = LEVEL_MAX
+    };
     struct outcome o = { 0 };
     o.error = (replace ? config_replace : config_alter)(&target, ops, n, &s->arena, &o.changes,
                                                         &o.message);
@@ -725,7 +726,8 @@ static enum kafka_error alter_broker(struct fixture *s, bool all, const char *na
     const struct config_target target = { .scope = CONFIG_BROKER,
                                           .all_brokers = all,
                                           .own = all ? &s->cluster : &s->broker,
-                                          .below = &s->layers };
+                                          .below = &s->layers,
+                                          .level = LEVEL_MAX };
     struct config_op o = op(CONFIG_SET, name, value);
     struct config_changes changes;
     return config_alter(&target, &o, 1, &s->arena, &changes, ret_message);
@@ -764,6 +766,55 @@ static void refusals_have_the_texts_that_scripts_match_on(void **state)
     for (size_t i = 0; i < countof(cases); i++) {
         assert_non_null(strstr(alter(*state, false, &cases[i].op, 1).message.data, cases[i].text));
     }
+}
+
+static struct outcome alter_at(struct fixture *s, int level, enum config_scope scope,
+                               struct config_op change)
+{
+    const struct config_target target = { .scope = scope,
+                                          .below = &s->layers,
+                                          .level = (int16_t)level };
+    struct outcome o = { 0 };
+    o.error = config_alter(&target, &change, 1, &s->arena, &o.changes, &o.message);
+    return o;
+}
+
+/* The levels are numbers here, because releases have fixed them. */
+static void a_setting_is_refused_below_its_format_level(void **state)
+{
+    static const struct {
+        enum config_scope scope;
+        int level;
+        const char *name, *value;
+    } CASES[] = {
+        { CONFIG_TOPIC, 11, "confluent.key.schema.validation", "true" },
+        { CONFIG_TOPIC, 11, "confluent.value.schema.validation", "true" },
+        { CONFIG_TOPIC, 12, "chronik.deletion.protection", "true" },
+        { CONFIG_TOPIC, 14, "chronik.leader.racks", "" },
+        { CONFIG_GROUP, 14, "chronik.share.delivery.delay.ms", "0" },
+        { CONFIG_BROKER, 2, "chronik.duty", "resting" },
+        { CONFIG_BROKER, 3, "chronik.voter", "never" },
+        { CONFIG_BROKER, 14, "chronik.audit.enable", "true" },
+        { CONFIG_BROKER, 14, "chronik.leader.racks", "a" },
+        { CONFIG_BROKER, 14, "chronik.topic.policy.max.partitions", "-1" },
+        { CONFIG_BROKER, 15, "transactional.id.expiration.ms", "604800000" },
+    };
+    for (size_t i = 0; i < countof(CASES); i++) {
+        const struct config_op set = op(CONFIG_SET, CASES[i].name, CASES[i].value);
+        struct outcome o = alter_at(*state, CASES[i].level - 1, CASES[i].scope, set);
+        assert_int_equal(o.error, KAFKA_INVALID_CONFIG);
+        assert_non_null(strstr(o.message.data, CASES[i].name));
+        assert_non_null(strstr(o.message.data, "chronikctl upgrade"));
+        assert_int_equal(alter_at(*state, CASES[i].level, CASES[i].scope, set).error, KAFKA_NONE);
+    }
+}
+
+static void a_change_without_effect_needs_no_format_level(void **state)
+{
+    struct fixture *s = *state;
+    const char *name = "chronik.deletion.protection";
+    assert_int_equal(alter_at(s, 0, CONFIG_TOPIC, op(CONFIG_SET, name, "FALSE")).error, KAFKA_NONE);
+    assert_int_equal(alter_at(s, 0, CONFIG_TOPIC, op(CONFIG_DELETE, name, NULL)).error, KAFKA_NONE);
 }
 
 int main(void)
@@ -806,6 +857,8 @@ int main(void)
         FIXTURE_TEST(settings_that_contradict_each_other_are_refused),
         FIXTURE_TEST(replacing_removes_what_is_not_named),
         FIXTURE_TEST(broker_settings_change_only_where_they_can),
+        FIXTURE_TEST(a_setting_is_refused_below_its_format_level),
+        FIXTURE_TEST(a_change_without_effect_needs_no_format_level),
     };
     return cmocka_run_group_tests_name("config", tests, NULL, NULL);
 }

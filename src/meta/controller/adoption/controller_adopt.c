@@ -510,6 +510,7 @@ static void take_settings(struct adoption *a, const struct resource_entry *from)
         .scope = from->type == IMAGE_GROUP ? CONFIG_GROUP : CONFIG_BROKER,
         .all_brokers = from->name[0] == '\0',
         .below = &layers,
+        .level = LEVEL_MAX, /* a setting that is left out now would never be imported */
     };
     struct command_change_configs command = { .type = (int8_t)from->type,
                                               .name = text_of(from->name) };

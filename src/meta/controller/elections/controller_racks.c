@@ -13,10 +13,7 @@ bool decide_leader_racks(struct decision *d, const struct config_target *target,
         if (change->value.data == NULL || !text_is(change->name, LEADER_RACKS_CONFIG)) {
             continue;
         }
-        if (d->level < LEVEL_OF_TEAMS) {
-            *message = text_of("Older nodes would ignore " LEADER_RACKS_CONFIG
-                               ": finish the upgrade first (chronikctl upgrade).");
-        } else if (target->scope == CONFIG_BROKER && !target->all_brokers) {
+        if (target->scope == CONFIG_BROKER && !target->all_brokers) {
             *message = text_of(LEADER_RACKS_CONFIG " cannot differ between brokers: set it for "
                                                    "all brokers, or for a topic.");
         } else if (!leader_racks_are_valid(change->value)) {

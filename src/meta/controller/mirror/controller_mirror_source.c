@@ -33,7 +33,7 @@ static bool finding_configs(const struct finding *f, const struct image_configs 
 {
     struct config_layers layers = controller_layers(f->c);
     const struct config_target target = {
-        .scope = CONFIG_TOPIC, .own = own, .below = &layers, .may_tier = true
+        .scope = CONFIG_TOPIC, .own = own, .below = &layers, .level = f->d->level, .may_tier = true
     };
     struct config_op *ops =
         arena_zalloc_array(f->d->arena, (size_t)f->source->n_configs, sizeof *ops);

@@ -216,15 +216,6 @@ static struct text unvote_refusal(const struct controller *c, struct arena *aren
                         (int)b->id, others, needed);
 }
 
-/* Per-broker settings that the controller acts on, and the level that introduced each. */
-static const struct {
-    enum broker_setting setting;
-    int16_t level;
-} DUTY_SETTINGS[] = {
-    { SETTING_CHRONIK_DUTY, LEVEL_OF_MOVES },
-    { SETTING_CHRONIK_VOTER, LEVEL_OF_VOTERS },
-};
-
 /* Returns the change that sets this setting to a value, or NULL. */
 static const struct config_change *duty_change(const struct config_changes *changes,
                                                enum broker_setting setting)
@@ -257,36 +248,22 @@ bool controller_check_duty(struct controller *c, struct decision *d,
 {
     const struct meta_change_configs_request_resource *asked = &request->resources[item];
     const struct image_broker *b = broker_named(c->image, asked->name);
-    const struct config_change *change;
+    const struct config_change *duty = duty_change(changes, SETTING_CHRONIK_DUTY);
+    const struct config_change *voter = duty_change(changes, SETTING_CHRONIK_VOTER);
     struct text why = TEXT_NULL;
     if (asked->type != IMAGE_BROKER) {
         return true;
     }
     c->balance.is_wanted = true; /* the leaders may need rebalancing */
-    for (unsigned i = 0; i < countof(DUTY_SETTINGS); i++) {
-        const char *name = config_broker_setting(DUTY_SETTINGS[i].setting)->name;
-        if (duty_change(changes, DUTY_SETTINGS[i].setting) == NULL) {
-            continue;
-        }
-        if (d->level < DUTY_SETTINGS[i].level) {
-            REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
-                        "%s is available from " LEVEL_FEATURE " %d on: raise it first (chronikctl "
-                        "upgrade)",
-                        name, DUTY_SETTINGS[i].level);
-            return false;
-        }
-        if (b == NULL) {
-            REFUSE_ITEM(d, out, KAFKA_BROKER_ID_NOT_REGISTERED, "broker %.*s is not registered",
-                        TEXT_ARG(asked->name));
-            return false;
-        }
+    if ((duty != NULL || voter != NULL) && b == NULL) {
+        REFUSE_ITEM(d, out, KAFKA_BROKER_ID_NOT_REGISTERED, "broker %.*s is not registered",
+                    TEXT_ARG(asked->name));
+        return false;
     }
-    change = duty_change(changes, SETTING_CHRONIK_DUTY);
-    if (change != NULL && broker_duty_of(change->value) == DUTY_DRAINING) {
-        why = drain_refusal(c, d->arena, request, b, text_is(change->value, "draining-any-rack"));
+    if (duty != NULL && broker_duty_of(duty->value) == DUTY_DRAINING) {
+        why = drain_refusal(c, d->arena, request, b, text_is(duty->value, "draining-any-rack"));
     }
-    change = duty_change(changes, SETTING_CHRONIK_VOTER);
-    if (why.data == NULL && change != NULL && text_is(change->value, "never")) {
+    if (why.data == NULL && voter != NULL && text_is(voter->value, "never")) {
         why = unvote_refusal(c, d->arena, request, b);
     }
     out->error = why.data != NULL ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;

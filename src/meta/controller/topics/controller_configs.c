@@ -19,30 +19,6 @@
 
 static const char MIN_ISR[] = "min.insync.replicas";
 
-/* Returns false, with the reason in `out`, if older nodes would ignore a broker setting. */
-static bool decide_configs_fit_level(struct decision *d,
-                                     const struct meta_change_configs_request_resource *asked,
-                                     struct meta_change_configs_response_resource *out)
-{
-    for (int32_t i = 0; d->level < LEVEL_OF_TEAMS && i < asked->n_changes; i++) {
-        if (text_starts_with(asked->changes[i].name, "chronik.audit.")) {
-            REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
-                        "Older nodes keep no audit trail: finish the upgrade first "
-                        "(chronikctl upgrade).");
-            return false;
-        }
-    }
-    for (int32_t i = 0; d->level < LEVEL_OF_ID_EXPIRY && i < asked->n_changes; i++) {
-        if (text_is(asked->changes[i].name, "transactional.id.expiration.ms")) {
-            REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
-                        "Older nodes read transactional.id.expiration.ms only at their start: "
-                        "finish the upgrade first (chronikctl upgrade).");
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Sets the scope of the resource's settings. Returns false, with the reason in `out`, if the
  * resource is invalid. */
 static bool decide_configs_find_target(const struct controller *c, struct decision *d,
@@ -54,8 +30,6 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
     switch ((enum image_resource)asked->type) {
     case IMAGE_TOPIC:
         target->scope = CONFIG_TOPIC;
-        target->lacks_registry = d->level < LEVEL_OF_REGISTRY;
-        target->lacks_protection = d->level < LEVEL_OF_RECOVERY;
         target->holds_schemas = registry_guards_topic(c->image, asked->name);
         controller_offer_tiering(c, d, target);
         if (image_topic(c->image, asked->name) == NULL) {
@@ -73,7 +47,7 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
                         TEXT_ARG(asked->name));
             return false;
         }
-        return decide_configs_fit_level(d, asked, out);
+        return true;
     case IMAGE_GROUP:
         target->scope = CONFIG_GROUP;
         if (asked->name.len == 0) {
@@ -86,14 +60,6 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
                         "(chronikctl upgrade).",
                         LEVEL_OF_GROUPS);
             return false;
-        }
-        for (int32_t i = 0; i < asked->n_changes && d->level < LEVEL_OF_TEAMS; i++) {
-            if (text_starts_with(asked->changes[i].name, "chronik.share.")) {
-                REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
-                            "Older nodes would ignore the delays of share groups: finish the "
-                            "upgrade first (chronikctl upgrade).");
-                return false;
-            }
         }
         return true;
     case IMAGE_CLIENT_METRICS:
@@ -265,7 +231,7 @@ static void change_resource(struct controller *c, struct decision *d,
                             bool repeated, struct meta_change_configs_response_resource *out)
 {
     const struct meta_change_configs_request_resource *asked = &request->resources[item];
-    struct config_target target = { .scope = CONFIG_TOPIC };
+    struct config_target target = { .scope = CONFIG_TOPIC, .level = d->level };
     struct config_changes changes;
     struct topic_use growth;
     struct text message;

@@ -256,12 +256,6 @@ static bool policy_may_change(struct decision *d, bool is_of_all, const struct c
             sets_policy |= changes->items[i].value.data != NULL;
         }
     }
-    if (sets_policy && d->level < LEVEL_OF_TEAMS) {
-        REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
-                    "Older nodes would ignore the topic policy: finish the upgrade first "
-                    "(chronikctl upgrade).");
-        return false;
-    }
     if (sets_policy && !is_of_all) {
         REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
                     "A cluster has one topic policy: set it for all brokers.");

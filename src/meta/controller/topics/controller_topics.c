@@ -241,7 +241,7 @@ static bool creation_configs(struct controller *c, struct decision *d,
                              struct meta_create_topics_response_topic *out)
 {
     struct config_layers layers = controller_layers(c);
-    struct config_target target = { .scope = CONFIG_TOPIC, .below = &layers };
+    struct config_target target = { .scope = CONFIG_TOPIC, .below = &layers, .level = d->level };
     struct config_op *ops = arena_zalloc_array(d->arena, (size_t)topic->n_configs, sizeof *ops);
     struct config_changes changes;
     struct text message;
@@ -250,8 +250,6 @@ static bool creation_configs(struct controller *c, struct decision *d,
                                      .name = topic->configs[i].name,
                                      .value = topic->configs[i].value };
     }
-    target.lacks_registry = d->level < LEVEL_OF_REGISTRY;
-    target.lacks_protection = d->level < LEVEL_OF_RECOVERY;
     controller_offer_tiering(c, d, &target);
     target.may_tier |= !uuid_is_zero(&made->remote_id);
     enum kafka_error error =
