@@ -249,7 +249,7 @@ void raft_message_release(struct raft_message *message);
 void raft_report_put(const struct raft_report *report, struct chain *to);
 bool raft_report_parse(struct bytes frame, struct raft_report *ret_report);
 
-/* Queues a message for the core, split where R1 requires it. */
+/* Queues a message for the core, split where L1 requires it. */
 void raft_queue_message(struct raft_node *node, struct raft_message *message);
 
 /* Passes a message to the core, and consumes it. */

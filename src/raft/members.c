@@ -10,8 +10,8 @@
  *
  * The core checks only that the previous change is committed, and it tracks each server's progress
  * by position in the set. So this file rejects: a change of more than one server, or of their order
- * (R9); a change by a leader that has not yet committed an entry of its own term; a group that
- * shrinks to one voter (R6); the promotion of a server that has not caught up (R10). */
+ * (L9); a change by a leader that has not yet committed an entry of its own term; a group that
+ * shrinks to one voter (L6); the promotion of a server that has not caught up (L10). */
 #include "internal.h"
 
 #include <chronik/base/refusal.h>
@@ -167,7 +167,7 @@ static bool raft_members_same(const struct raft_member *a, const struct raft_mem
 }
 
 /* Returns true if exactly one server is added, removed or given another role, and all others keep
- * their order (R9). */
+ * their order (L9). */
 static bool one_differs(const struct raft_member *now, size_t n_now,
                         const struct raft_member *members, size_t n)
 {
@@ -193,7 +193,7 @@ static unsigned voters_in(const struct raft_member *members, size_t n)
 }
 
 /* A new voter must already be a member and have the entry that added it, and so everything
- * committed before (R10). */
+ * committed before (L10). */
 static int check_new_voter(const struct raft_node *node, const struct raft_member *now,
                            size_t n_now, const struct raft_member *members, size_t n)
 {

@@ -298,7 +298,7 @@ static bool postpones_late_tick(struct raft_node *node, uint64_t due_ms)
 }
 
 /* Handles an election timeout. The core forgets the leader only when it becomes a candidate, so a
- * server that may not become one would refuse its vote for ever (R7). */
+ * server that may not become one would refuse its vote for ever (L7). */
 static int raft_node_time_out(struct raft_node *node)
 {
     struct raft_event event = { .type = RAFT_TIMEOUT };

@@ -1,15 +1,15 @@
-/* Preprocessing of messages from peers, before the core sees them. R1 to R10 are the rules of
+/* Preprocessing of messages from peers, before the core sees them. L1 to L10 are the rules of
  * docs/decisions/raft.md, which describes the failure without each.
  *
- *   R1  an AppendEntries is split so that a set of servers is always its first entry
- *   R2  when a second set of servers follows one that the core still considers uncommitted, the
+ *   L1  an AppendEntries is split so that a set of servers is always its first entry
+ *   L2  when a second set of servers follows one that the core still considers uncommitted, the
  *       first must be committed, and the core is told so beforehand
- *   R3  the leader's commit index is clamped to the last entry of the message, and nothing is
+ *   L3  the leader's commit index is clamped to the last entry of the message, and nothing is
  *       ever applied on the core's word alone
- *   R5  a message that begins below the local snapshot is advanced to it, since everything
+ *   L5  a message that begins below the local snapshot is advanced to it, since everything
  *       below is committed here
- *   R7  a server answers a vote request as if it were a voter
- *   R8  frames of an older connection are dropped (node.c), and so is a snapshot that arrives
+ *   L7  a server answers a vote request as if it were a voter
+ *   L8  frames of an older connection are dropped (node.c), and so is a snapshot that arrives
  *       while one is being installed
  *
  * The core frees the entries' data or returns it in an update; this file always owns the array. */
@@ -17,7 +17,7 @@
 
 #include <errno.h>
 
-/* ---- R1 ---------------------------------------------------------------------------------------*/
+/* ---- L1 ---------------------------------------------------------------------------------------*/
 
 /* Moves the first `n` entries of a message into a new message. */
 static struct raft_message split_off(struct raft_append_entries *from, unsigned n,
@@ -72,9 +72,9 @@ void raft_queue_message(struct raft_node *node, struct raft_message *message)
     queue_input(node, message);
 }
 
-/* ---- R2, R3, R5 -------------------------------------------------------------------------------*/
+/* ---- L2, L3, L5 -------------------------------------------------------------------------------*/
 
-/* R5: advances a message that begins below the local snapshot. `batch` is the entries' memory:
+/* L5: advances a message that begins below the local snapshot. `batch` is the entries' memory:
  * freed here when no entry is left, since the core frees it with the first entry. */
 static void skip_compacted(struct raft_node *node, struct raft_append_entries *m, void *batch)
 {
@@ -97,7 +97,7 @@ static void skip_compacted(struct raft_node *node, struct raft_append_entries *m
     m->prev_log_term = s->term;
 }
 
-/* R2: a second set of servers in the message proves that the first is committed. */
+/* L2: a second set of servers in the message proves that the first is committed. */
 static int commit_previous_members(struct raft_node *node, const struct raft_append_entries *m)
 {
     uint64_t open = node->raft.configuration_uncommitted_index;
@@ -126,7 +126,7 @@ static int deliver_append(struct raft_node *node, struct raft_message *message)
         skip_compacted(node, m, NULL);
     }
     int error = commit_previous_members(node, m);
-    /* R3: entries after those of the message may differ from the leader's. */
+    /* L3: entries after those of the message may differ from the leader's. */
     m->leader_commit = min_u64(m->leader_commit, m->prev_log_index + m->n_entries);
     struct raft_event event = { .type = RAFT_RECEIVE, .receive = { .message = message } };
     if (error == 0) {
@@ -139,7 +139,7 @@ static int deliver_append(struct raft_node *node, struct raft_message *message)
     return error;
 }
 
-/* R7. The core refuses to vote if its own set does not list it as a voter. But the server may have
+/* L7. The core refuses to vote if its own set does not list it as a voter. But the server may have
  * been promoted without its knowledge, or demoted by a change that no other server has, and the
  * others may need its vote. */
 static int deliver_vote_request(struct raft_node *node, struct raft_event *event)

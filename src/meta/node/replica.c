@@ -6,7 +6,7 @@
  *
  * A job reads the directory. A founder's new directory gets a vote and the entry that names the
  * first voters. A sole voter starts with a new term and a vote for itself, made durable before the
- * replica runs (R6 in docs/decisions/raft.md). The running replica requests writes, which the store
+ * replica runs (L6 in docs/decisions/raft.md). The running replica requests writes, which the store
  * performs, and delivers committed entries. Entries that this node has already received as an
  * observer are skipped: the image may be ahead of the replica, but never behind.
  *
