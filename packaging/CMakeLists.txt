@@ -10,6 +10,24 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME chronikd)
 install(TARGETS chronikd)
 install(FILES systemd/chronikd.sysusers DESTINATION lib/sysusers.d RENAME chronikd.conf)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/ TYPE DOC)
+
+# Earlier releases name pages that have moved, so pointers to the new places are installed too.
+set(moved ${CMAKE_CURRENT_BINARY_DIR}/moved_pages)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS moved_pages.md)
+file(REMOVE_RECURSE ${moved})
+file(STRINGS moved_pages.md rows REGEX "^[|] [^ ]+[.]md [|]")
+foreach(row IN LISTS rows)
+  string(REGEX MATCH "^[|] ([^ ]+) [|] ([^|]+) [|] .*[(][.][.]/docs/(.+)[)]" row "${row}")
+  set(page ${moved}/${CMAKE_MATCH_1})
+  get_filename_component(folder ${page} DIRECTORY)
+  file(RELATIVE_PATH link ${folder} "${moved}/${CMAKE_MATCH_3}")
+  if(EXISTS ${page})
+    file(APPEND ${page} "\n#") # a section
+  endif()
+  file(APPEND ${page} "# ${CMAKE_MATCH_2}\n\nThis subject has moved to [${link}](${link}).\n")
+endforeach()
+install(DIRECTORY ${moved}/ TYPE DOC)
+
 configure_file(install_service.cmake.in install_service.cmake @ONLY)
 install(SCRIPT ${CMAKE_CURRENT_BINARY_DIR}/install_service.cmake)
 

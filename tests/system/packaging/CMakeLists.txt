@@ -1,6 +1,6 @@
 # What packaging/ holds, checked as far as the machine allows. A sanitized build is not packaged,
 # and beside an emulator no file can have another owner.
-set(parts unit settings schemas scripts manual version)
+set(parts unit settings schemas scripts manual moved version)
 if(NOT CMAKE_CROSSCOMPILING)
   list(APPEND parts secret image nodes)
 endif()
