@@ -2,6 +2,7 @@
 #include "disk_window.h"
 
 #include <chronik/base/bytes.h>
+#include <chronik/io/disk.h>
 
 enum { TRIAL_ROUNDS = 8 }; /* windows of bytes between two trials */
 
@@ -47,6 +48,14 @@ static void disk_window_time(struct disk_window *window, const struct disk_step 
     window->trial.began_ns = now_ns;
 }
 
+/* Reads that began before the trial's first step may still be repeating their steps. */
+static bool disk_window_awaits_trial(const struct disk_window *window, uint64_t now_ns)
+{
+    return window->trial.step != NULL ||
+           (window->trial.phase == TRIAL_DRAINED && window->in_flight[IO_SEGMENT_READS] > 0 &&
+            now_ns < window->trial.began_ns + DISK_STRIDES_NS);
+}
+
 /* Moves halfway to the size at which the first step would have taken twice the quiet time. A
  * ratio and its reciprocal cancel out. The next trial follows sooner if the disk was overloaded. */
 static void disk_window_adjust(struct disk_window *window, uint64_t quiet_ns)
@@ -87,7 +96,7 @@ void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns)
         window->trial.phase = TRIAL_NONE;
     }
     for (struct list *queue; !list_empty(queue = disk_window_queue(window, reads_hang));) {
-        if (window->trial.step != NULL) {
+        if (disk_window_awaits_trial(window, now_ns)) {
             return;
         }
         bool passes_reads = reads_hang && queue == &window->waiting[IO_SEGMENT_WRITES];
@@ -123,7 +132,7 @@ void disk_window_end(struct disk_window *window, const struct disk_step *step, u
     if (step->io == IO_SEGMENT_READS) {
         window->read_moved_ns = now_ns;
     }
-    if (step != window->trial.step) {
+    if (!disk_window_times(window, step)) {
         return;
     }
     took_ns = took_ns > 0 ? took_ns : max_u64(now_ns - window->trial.began_ns, 1);

@@ -2,7 +2,9 @@
  *
  * The window aims at twice the product of the disk's bandwidth and its quiet latency. That keeps
  * the disk busy, and a journal write waits for only one more round trip. Transfers go to the disk
- * in steps of half the window. Syncs, and reads from the page cache, do not count.
+ * in steps of half the window. Syncs, and reads from the page cache, do not count. A fast disk ends
+ * a step sooner than the loop can begin the next step. A read that is not being timed may therefore
+ * keep its place for up to a millisecond, and fill that place with one step after another.
  *
  * Every few round trips, a trial compares two steps. The first is an ordinary step. No other step
  * begins until it has ended, so the second, a short one, finds the device's queue empty. The window
@@ -75,6 +77,11 @@ void disk_window_pump(struct disk_window *window, bool is_idle, uint64_t now_ns)
 /* `took_ns` is the time of the transfer alone, without waits for the loop; 0: unknown. */
 void disk_window_end(struct disk_window *window, const struct disk_step *step, uint64_t took_ns,
                      uint64_t now_ns);
+
+static inline bool disk_window_times(const struct disk_window *window, const struct disk_step *step)
+{
+    return window->trial.step == step;
+}
 
 static inline uint64_t disk_window_in_flight(const struct disk_window *window)
 {

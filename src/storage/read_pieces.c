@@ -96,11 +96,16 @@ void pieces_release(struct store *store)
 
 /* ---- reading ----------------------------------------------------------------------------------*/
 
+static uint64_t piece_rest(const struct piece *piece)
+{
+    return round_up(piece->len, FILE_BLOCK) - piece->got;
+}
+
 /* Awaited pieces take turns with other reads, step by step. */
 static void piece_queue_step(struct piece *piece)
 {
     struct disk_window *window = &piece->store->governor.window;
-    piece->step.len = round_up(piece->len, FILE_BLOCK) - piece->got;
+    piece->step.len = piece_rest(piece);
     if (piece->is_awaited) {
         disk_window_add(window, &piece->step, false);
     } else {
@@ -123,19 +128,13 @@ static void piece_end(struct piece *piece)
     store_defer_work(store);
 }
 
-static uint64_t piece_step_len(const struct piece *piece)
-{
-    return piece->step.len - piece->step.len % FILE_BLOCK;
-}
-
 static void piece_step_ended(struct disk_request *req, int64_t result)
 {
     struct piece *piece = container_of(req, struct piece, req);
-    bool is_whole = result == (int64_t)piece_step_len(piece);
     store_end_step(piece->store, &piece->step, req);
     piece->got += (uint64_t)max_i64(result, 0);
     piece->segment->has_no_pieces |= result < 0; /* each attempt on a bad sector can take seconds */
-    if (is_whole && piece->got < piece->len) {
+    if (result > 0 && result % FILE_BLOCK == 0 && piece->got < piece->len) {
         piece_queue_step(piece);
     } else {
         store_pump_disk(piece->store);
@@ -147,10 +146,16 @@ static void piece_begin_step(struct disk_step *step)
 {
     struct piece *piece = container_of(step, struct piece, step);
     struct store *store = piece->store;
-    check(piece->got + piece_step_len(piece) <= piece->blob->len);
-    (piece->past_cache ? disk_read_past_cache : disk_read)(
-        store->loop, &piece->req, files_of(piece->segment), piece->blob->data + piece->got,
-        piece_step_len(piece), piece->at + piece->got, piece_step_ended);
+    struct file *file = files_of(piece->segment);
+    uint8_t *to = piece->blob->data + piece->got;
+    uint64_t at = piece->at + piece->got, len = step->len - step->len % FILE_BLOCK;
+    check(len <= piece_rest(piece) && piece->got + piece_rest(piece) <= piece->blob->len);
+    if (piece->past_cache) {
+        uint64_t most = disk_window_times(&store->governor.window, step) ? len : piece_rest(piece);
+        disk_read_past_cache(store->loop, &piece->req, file, to, most, len, at, piece_step_ended);
+    } else {
+        disk_read(store->loop, &piece->req, file, to, len, at, piece_step_ended);
+    }
 }
 
 static void piece_tried_cache(struct disk_request *req, int64_t result)

@@ -13,6 +13,7 @@
 
 #include <chronik/io/file.h>
 #include <chronik/io/loop.h>
+#include <chronik/io/timer.h>
 #include <sys/uio.h>
 
 struct disk_op;
@@ -41,10 +42,14 @@ void disk_close(struct loop *loop, struct file *file);
 void disk_read(struct loop *loop, struct disk_request *req, struct file *file, void *to, size_t len,
                uint64_t at, disk_done *done);
 
-/* Like disk_read(), but with O_DIRECT if the file system allows it. `to`, `len` and `at` must be
- * multiples of FILE_BLOCK. The kernel first writes back any dirty pages of the range. */
+#define DISK_STRIDES_NS NS_PER_MS
+
+/* Like disk_read(), but with O_DIRECT if the file system allows it, and only `stride` bytes at a
+ * time. No stride begins after DISK_STRIDES_NS, so the result can be short before the end of the
+ * file. `to`, `len`, `stride` and `at` must be multiples of FILE_BLOCK. The kernel first writes
+ * back any dirty pages of the range. */
 void disk_read_past_cache(struct loop *loop, struct disk_request *req, struct file *file, void *to,
-                          size_t len, uint64_t at, disk_done *done);
+                          size_t len, size_t stride, uint64_t at, disk_done *done);
 
 /* Writes the `n` pieces one after the other from `at` on. On a FILE_DURABLE file they are on stable
  * storage when the request completes with 0. */

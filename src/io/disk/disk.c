@@ -61,22 +61,33 @@ static int run_write(struct disk_op *op)
 
 /* Anything but a complete direct read is left to the page cache: the end of the file, a file system
  * without O_DIRECT, and a device with larger blocks. A bad sector is not read twice. */
+static int64_t disk_read_directly(struct file *file, int fd, uint8_t *to, size_t len, uint64_t at)
+{
+    int64_t got = fd >= 0 ? pread(fd, to, len, (off_t)at) : 0;
+    got = got >= 0 ? got : errno == EIO ? -EIO : 0;
+    if (got < 0 || (size_t)got == len) {
+        return got;
+    }
+    int64_t rest = file_read_at(file, to + got, len - (size_t)got, at + (uint64_t)got);
+    return rest < 0 ? rest : got + rest;
+}
+
 static int64_t run_read_past_cache(const struct disk_op *op)
 {
     const struct iovec *to = &op->single;
+    const uint64_t until_ns = uv_hrtime() + DISK_STRIDES_NS;
     int fd = file_reopen_direct(op->file, O_RDONLY);
-    int64_t got = 0;
+    size_t total = 0;
+    int64_t got;
+    do {
+        got = disk_read_directly(op->file, fd, (uint8_t *)to->iov_base + total,
+                                 min_u64(op->stride, to->iov_len - total), op->transfer.at + total);
+        total += (size_t)max_i64(got, 0);
+    } while (got == (int64_t)op->stride && total < to->iov_len && uv_hrtime() < until_ns);
     if (fd >= 0) {
-        got = pread(fd, to->iov_base, to->iov_len, (off_t)op->transfer.at);
-        got = got >= 0 ? got : errno == EIO ? -EIO : 0;
         close(fd);
     }
-    if (got < 0 || (size_t)got == to->iov_len) {
-        return got;
-    }
-    int64_t rest = file_read_at(op->file, (uint8_t *)to->iov_base + got, to->iov_len - (size_t)got,
-                                op->transfer.at + (uint64_t)got);
-    return rest < 0 ? rest : got + rest;
+    return got < 0 ? got : (int64_t)total;
 }
 
 static int64_t run_blocking(struct disk_op *op)
@@ -234,10 +245,11 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
 }
 
 void disk_read_past_cache(struct loop *loop, struct disk_request *req, struct file *file, void *to,
-                          size_t len, uint64_t at, disk_done *done)
+                          size_t len, size_t stride, uint64_t at, disk_done *done)
 {
-    check(((uintptr_t)to | len | at) % FILE_BLOCK == 0);
+    check(stride > 0 && ((uintptr_t)to | len | stride | at) % FILE_BLOCK == 0);
     struct disk_op *op = disk_new_read(req, file, to, len, at, done);
+    op->stride = stride;
     op->past_cache = true;
     disk_start(loop, op);
 }

@@ -15,6 +15,7 @@ struct disk_op {
     struct disk_request *req; /* NULL: no completion is reported (close) */
     int64_t result;
     uint64_t took_ns;
+    size_t stride; /* see disk_read_past_cache() */
 
     struct file *file;
     struct transfer transfer; /* reads and writes */

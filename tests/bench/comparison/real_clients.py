@@ -78,7 +78,7 @@ def measure_disk(o, rig, disk, nodes, results):
                 list(dict.fromkeys(WARM_UP_WITH.get(name, name) for _, name, _ in warm)))
         if o.pretouch_gb:
             stack.enter_context(pretouch(o.pretouch_gb))
-        for run, workload, name in turns:
+        for run, workload, name in sorted(turns, key=lambda t: WORKLOADS[t[1]].restarts_broker):
             chosen = WORKLOADS[workload]
             with (rig.started(PROCESSES[name], disks) if chosen.needs_new_broker else
                   contextlib.nullcontext(running[PROCESSES[name]])) as broker:

@@ -82,6 +82,11 @@ def on_three_nodes(title, function, figures=THROUGHPUT):
     return Workload(title, function, figures, nodes=3)
 
 
+def reading(title, figures=(), **arguments):
+    return Workload(title, partial(kafka_tools.read, **arguments), (*THROUGHPUT, *figures),
+                    restarts_broker=True)
+
+
 KEYED = {"partitions": 100, "keyed": True}
 WORKLOADS = {
     "defaults": Workload("a producer with the default settings",
@@ -94,12 +99,10 @@ WORKLOADS = {
                           partial(kafka_tools.throttled, megabytes=1200, **KEYED)),
     "end-to-end": Workload("one record at a time, from the producer to a consumer",
                            kafka_tools.end_to_end, ("mean_us", "cpu_s_gb")),
-    "read-backlog": Workload("reading 16 partitions from the disk, beside 200 records/s",
-                             partial(kafka_tools.read, partitions=16, beside_producer=True),
-                             (*THROUGHPUT, "live_p50_us", "live_p99_us")),
-    "read-disk": Workload("reading one partition from the disk", kafka_tools.read),
-    "read-cache": Workload("reading one partition from the page cache",
-                           partial(kafka_tools.read, from_disk=False)),
+    "read-backlog": reading("reading 16 partitions from the disk, beside 200 records/s",
+                            ("live_p50_us", "live_p99_us"), partitions=16, beside_producer=True),
+    "read-disk": reading("reading one partition from the disk"),
+    "read-cache": reading("reading one partition from the page cache", from_disk=False),
     "default": on_three_nodes("three nodes, a producer with the default settings",
                               partial(kafka_tools.produce, megabytes=300)),
     "three-large": on_three_nodes(

@@ -332,11 +332,12 @@ void disk_read(struct loop *loop, struct disk_request *req, struct file *file, v
     start(op);
 }
 
+/* Some reads end after their first stride. */
 void disk_read_past_cache(struct loop *loop, struct disk_request *req, struct file *file, void *to,
-                          size_t len, uint64_t at, disk_done *done)
+                          size_t len, size_t stride, uint64_t at, disk_done *done)
 {
-    check(((uintptr_t)to | len | at) % FILE_BLOCK == 0);
-    disk_read(loop, req, file, to, len, at, done);
+    check(stride > 0 && ((uintptr_t)to | len | stride | at) % FILE_BLOCK == 0);
+    disk_read(loop, req, file, to, at / FILE_BLOCK % 2 == 0 ? len : min_u64(len, stride), at, done);
 }
 
 /* Some reads take each path. */

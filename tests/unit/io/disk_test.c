@@ -286,6 +286,7 @@ static void a_read_may_go_past_the_page_cache(void **state)
 {
     struct disk_case *c = case_of(state);
     enum { WHOLE = 64 * FILE_BLOCK, LEN = WHOLE + 1001, ROOM = WHOLE + 2 * FILE_BLOCK };
+    enum { STRIDE = 5 * FILE_BLOCK };
     char *path = in(c, "a");
     uint8_t *data = mem_alloc_aligned(FILE_BLOCK, ROOM),
             *back = mem_alloc_aligned(FILE_BLOCK, ROOM);
@@ -296,7 +297,14 @@ static void a_read_may_go_past_the_page_cache(void **state)
     assert_int_equal(AWAIT(c, disk_open, path, FILE_READ | FILE_WRITE | FILE_CREATE, &file), 0);
     struct iovec piece = { data, LEN }; /* its last block stays dirty in the page cache */
     assert_int_equal(AWAIT(c, disk_write_past_cache, file, &piece, 0, NULL), 0);
-    assert_int_equal(AWAIT(c, disk_read_past_cache, file, back, ROOM, 0), LEN);
+    assert_int_equal(AWAIT(c, disk_read_past_cache, file, back, ROOM, ROOM, 0), LEN);
+    assert_memory_equal(back, data, LEN);
+    memset(back, 0, ROOM);
+    for (size_t at = 0; at < LEN;) { /* the time can end a request after any stride */
+        int64_t got = AWAIT(c, disk_read_past_cache, file, back + at, ROOM - at, STRIDE, at);
+        assert_true(got > 0 && (got % STRIDE == 0 || at + (size_t)got == LEN));
+        at += (size_t)got;
+    }
     assert_memory_equal(back, data, LEN);
     if (knows_o_direct(c->dir)) {
         assert_in_range(pages_cached(path, LEN), 0, 1);

@@ -2,7 +2,7 @@
 #include "storage/disk_window.h"
 #include "../../support/test.h"
 
-#include <chronik/io/timer.h>
+#include <chronik/io/disk.h>
 
 enum { STREAMS = 32, LEAST = 256 << 10, MOST = 16 << 20, TRANSFER = 1 << 20, MB = 1000 * 1000 };
 
@@ -243,12 +243,34 @@ static void a_busy_loop_is_no_slow_disk(void **state)
     assert_true(run(&d, 1000).window >= d.rate * d.latency_ns / NS_PER_S);
 }
 
+static void the_short_step_awaits_reads_that_may_repeat(void **state)
+{
+    (void)state;
+    for (unsigned is_late = 0; is_late < 2; is_late++) {
+        struct disk d;
+        struct stream *repeating = &d.streams[0], *timed = &d.streams[1], *next = &d.streams[2];
+        open_disk(&d, 4000, 0, 3);
+        d.window.trial.due_bytes = LEAST + 1;
+        disk_window_pump(&d.window, false, 0);
+        assert_true(disk_window_times(&d.window, &timed->step));
+        disk_window_end(&d.window, &timed->step, 1, 1);
+        disk_window_pump(&d.window, false, DISK_STRIDES_NS - 1);
+        assert_int_equal(next->ends_ns, 0);
+        if (!is_late) {
+            disk_window_end(&d.window, &repeating->step, 1, DISK_STRIDES_NS - 1);
+        }
+        disk_window_pump(&d.window, false, DISK_STRIDES_NS - 1 + is_late);
+        assert_true(disk_window_times(&d.window, &next->step));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_rule_fits_slow_and_fast_disks),
         cmocka_unit_test(a_hanging_read_does_not_stop_writes),
         cmocka_unit_test(a_busy_loop_is_no_slow_disk),
+        cmocka_unit_test(the_short_step_awaits_reads_that_may_repeat),
         cmocka_unit_test(a_pause_has_no_lasting_effect),
         cmocka_unit_test(the_window_follows_a_volume_that_loses_its_burst_credits),
         cmocka_unit_test(delays_that_it_does_not_cause_leave_the_window_open),

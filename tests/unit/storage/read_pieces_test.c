@@ -15,12 +15,12 @@ static struct {
     int miss;
     uint64_t direct_bytes, buffered_bytes;
     uint64_t bad_at; /* a read of this position fails; 0: none */
-    unsigned n_failures;
+    unsigned n_failures, n_repeats;
 } disk;
 
 __typeof__(page_cache_copy) __wrap_page_cache_copy;
 __typeof__(disk_read) __real_disk_read, __wrap_disk_read;
-__typeof__(disk_read) __real_disk_read_past_cache, __wrap_disk_read_past_cache;
+__typeof__(disk_read_past_cache) __real_disk_read_past_cache, __wrap_disk_read_past_cache;
 
 int64_t __wrap_page_cache_copy(struct file *file, void *to, size_t len, uint64_t at)
 {
@@ -61,10 +61,12 @@ void __wrap_disk_read(struct loop *loop, struct disk_request *req, struct file *
 }
 
 void __wrap_disk_read_past_cache(struct loop *loop, struct disk_request *req, struct file *file,
-                                 void *to, size_t len, uint64_t at, disk_done *done)
+                                 void *to, size_t len, size_t stride, uint64_t at, disk_done *done)
 {
+    len = min_u64(len, 2 * stride); /* the time allows for two strides */
     disk.direct_bytes += len;
-    __real_disk_read_past_cache(loop, req, file, to, len, at, done_of(len, at, done));
+    disk.n_repeats += len > stride;
+    __real_disk_read_past_cache(loop, req, file, to, len, len, at, done_of(len, at, done));
 }
 
 static void reopen(struct fixture *fx)
@@ -146,6 +148,7 @@ static void a_backlog_is_read_once_and_past_the_page_cache(void **state)
     expect_all(fx, KIB(300));
     assert_in_range(disk.buffered_bytes, 1, KIB(304));
     assert_in_range(disk.direct_bytes, TOTAL - KIB(304), TOTAL);
+    assert_true(disk.n_repeats > 0);
     fixture_run(fx, pieces_have_expired);
     fixture_close(fx);
 }
