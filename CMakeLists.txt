@@ -1,6 +1,6 @@
 # chronikd: a Kafka-compatible broker. See docs/develop/architecture.md for the map.
 cmake_minimum_required(VERSION 3.25)
-project(chronik VERSION 1.2.0 LANGUAGES C)
+project(chronik VERSION 1.3.0 LANGUAGES C)
 
 set(CHRONIK_SANITIZE "" CACHE STRING "sanitizers for every target, e.g. address,undefined")
 option(CHRONIK_WERROR "treat warnings as errors, as continuous integration does" OFF)
