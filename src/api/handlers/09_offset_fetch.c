@@ -103,7 +103,8 @@ static bool fetch_topic(struct request *request, const struct groups *groups, st
  * for monitoring ask for all offsets, or lack the right to join the group.
  *
  * A member that such a reset has removed gets the offsets too. Transactional applications ask for
- * them after the refusal of their commit, and Java's consumer would throw a fatal exception. */
+ * them after the refusal of their commit, and Java's consumer would throw a fatal exception. A
+ * member with an old epoch keeps what it gets, so its fetch has to count. */
 static enum kafka_error offset_fetch_admit(struct request *request, struct groups *groups,
                                            const struct offset_fetch_request_group *in)
 {
@@ -112,7 +113,7 @@ static enum kafka_error offset_fetch_admit(struct request *request, struct group
     if (!groups_is_guarded(groups, in->group_id)) {
         return error;
     }
-    if (error != KAFKA_NONE || !permits(request, ACL_GROUP, in->group_id, ACL_READ)) {
+    if (error == KAFKA_UNKNOWN_MEMBER_ID || !permits(request, ACL_GROUP, in->group_id, ACL_READ)) {
         return KAFKA_NONE;
     }
     for (int32_t t = 0; t < in->n_topics; t++) {

@@ -267,12 +267,56 @@ static void offsets_of_unknown_topics_are_listed_last(void **state)
     client_close(&client);
 }
 
+/* The member's epoch can change while its OffsetFetch is in flight. */
+static void a_fetch_with_an_old_epoch_counts_after_a_live_reset(void **state)
+{
+    struct text topic = text_of("reset");
+    struct consumer_group_heartbeat_request join = joining("reset", "a", &topic);
+    struct reset_offsets_request_offset target = { .topic = topic, .metadata = text_of("") };
+    const struct reset_offsets_request reset = { .group_id = topic,
+                                                 .offsets = &target,
+                                                 .n_offsets = 1 };
+    struct client client;
+    client_open(&client, *state);
+    make_topic(&client, topic.data, 1, NULL);
+    int32_t old_epoch = heartbeat(&client, 1, &join)->member_epoch;
+    join.member_epoch = -1;
+    assert_error(heartbeat(&client, 1, &join)->error, KAFKA_NONE);
+    assert_error(CALL(&client, reset_offsets, 0, &reset)->error, KAFKA_NONE);
+    join.member_epoch = 0;
+    int32_t epoch = heartbeat(&client, 1, &join)->member_epoch;
+
+    struct offset_fetch_request_group_topic asked = { .name = topic,
+                                                      .partition_indexes = &target.partition,
+                                                      .n_partition_indexes = 1 };
+    struct offset_fetch_request_group group = { .group_id = topic,
+                                                .member_id = join.member_id,
+                                                .member_epoch = old_epoch,
+                                                .topics = &asked,
+                                                .n_topics = 1 };
+    const struct offset_fetch_request fetch = { .groups = &group, .n_groups = 1 };
+    assert_error(CALL(&client, offset_fetch, 9, &fetch)->groups->error, KAFKA_NONE);
+
+    struct offset_commit_request_partition progress = { .committed_offset = 1 };
+    struct offset_commit_request_topic to = { .name = topic,
+                                              .partitions = &progress,
+                                              .n_partitions = 1 };
+    const struct offset_commit_request commit = { .group_id = topic,
+                                                  .member_id = join.member_id,
+                                                  .generation_id_or_member_epoch = epoch,
+                                                  .topics = &to,
+                                                  .n_topics = 1 };
+    assert_error(CALL(&client, offset_commit, 9, &commit)->topics->partitions->error, KAFKA_NONE);
+    client_close(&client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_group_is_joined_described_and_listed_in_every_version),
         cmocka_unit_test(a_static_member_converts_a_stable_group_back_without_a_rebalance),
         cmocka_unit_test(offsets_of_unknown_topics_are_listed_last),
+        cmocka_unit_test(a_fetch_with_an_old_epoch_counts_after_a_live_reset),
         cmocka_unit_test(a_parked_heartbeat_holds_up_no_request),
         cmocka_unit_test(a_pattern_takes_new_topics_also_after_a_restart),
         cmocka_unit_test(the_feature_turns_the_protocol_off_and_on),
