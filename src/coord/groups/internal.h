@@ -91,7 +91,7 @@ struct group {
     struct map topics; /* struct offset_topic, by name */
     size_t n_offsets;
     struct map pending_offsets; /* partitions with offsets of open transactions (txn_offsets.c) */
-    bool commits_anonymously;   /* its last transaction named no member; not in the log */
+    bool commits_anonymously;   /* its last transaction is not known to have named a member */
     uint32_t guarded_until_s;   /* no offset has a later guard (live_reset.c) */
 
     /* Not in the log. */
@@ -335,8 +335,9 @@ enum guard_flags {
 /* Returns false if no offset has a guard. `group` may be NULL. */
 bool group_has_guards(const struct group *group);
 
-/* Refuses a commit that may be older than a live reset of one of its partitions. */
-enum kafka_error guard_check_commit(const struct group *group, const struct group_commit *commit);
+/* Refuses an offset that may be older than a live reset. Call only if group_has_guards(). */
+enum kafka_error guard_check(const struct group *group, const struct group_commit *commit,
+                             const struct group_offset *offset);
 
 /* Sets the guard in the record of a live reset, or of a commit that repeats a guarded offset. */
 void guard_put(const struct group *group, const struct group_commit *commit,

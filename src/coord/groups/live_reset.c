@@ -50,26 +50,32 @@ static const struct committed *guard_find(const struct group *group, struct text
 }
 
 /* An old position lies below the new offset after a skip, but above it after a rewind. There only
- * the sender's membership tells an old position from progress. */
+ * the sender's membership tells an old position from progress. No transaction may precede the
+ * record of the first fetch, which would replace the transaction's offset. */
 static bool guard_admits(const struct committed *c, const struct group_commit *commit,
                          int64_t offset)
 {
-    return offset == c->offset || (offset > c->offset && (c->guard & GUARD_FETCHED) != 0 &&
-                                   (commit->generation > 0 || (c->guard & GUARD_REWOUND) == 0));
+    if ((c->guard & GUARD_FETCHED) == 0) {
+        return offset == c->offset && !commit->in_txn;
+    }
+    return offset == c->offset ||
+           (offset > c->offset && (commit->generation > 0 || (c->guard & GUARD_REWOUND) == 0));
 }
 
-enum kafka_error guard_check_commit(const struct group *group, const struct group_commit *commit)
+enum kafka_error guard_check(const struct group *group, const struct group_commit *commit,
+                             const struct group_offset *offset)
 {
-    bool knows_epochs =
-        group->kind == &CONSUMER_GROUP && commit->version >= (commit->in_txn ? 6 : 9);
-    for (size_t i = 0; i < commit->n && !commit->is_from_tool; i++) {
-        const struct group_offset *offset = &commit->offsets[i];
-        const struct committed *c = guard_find(group, offset->topic, offset->partition);
-        if (c != NULL && !guard_admits(c, commit, offset->offset)) {
-            return knows_epochs ? KAFKA_STALE_MEMBER_EPOCH : KAFKA_ILLEGAL_GENERATION;
-        }
+    const struct committed *c = guard_find(group, offset->topic, offset->partition);
+    bool has_epochs = group->kind == &CONSUMER_GROUP;
+    /* A member that has rejoined in the background may have old positions of any partition. */
+    const struct consumer_member *member =
+        has_epochs ? consumer_member(group->consumer, commit->member_id) : NULL;
+    if ((c == NULL || guard_admits(c, commit, offset->offset)) &&
+        (member == NULL || consumer_has_held(member, offset, commit->generation))) {
+        return KAFKA_NONE;
     }
-    return KAFKA_NONE;
+    return has_epochs && commit->version >= (commit->in_txn ? 6 : 9) ? KAFKA_STALE_MEMBER_EPOCH
+                                                                     : KAFKA_ILLEGAL_GENERATION;
 }
 
 void guard_put(const struct group *group, const struct group_commit *commit,
@@ -206,8 +212,8 @@ static const char *live_reset_refusal(const struct group *group, const struct gr
                "and a member has sent this coordinator no heartbeat of those libraries";
     }
     if (rewinds && group->commits_anonymously) {
-        return "its transactions commit without a member id, as those of KafkaJS do, so an old "
-               "commit could undo a move backwards";
+        return "its transactions may commit without a member id, as those of KafkaJS do, so an "
+               "old commit could undo a move backwards";
     }
     if (group->kind->n_members(group) > LIVE_RESET_MEMBERS_MAX || bytes > LIVE_RESET_BYTES_MAX) {
         return "it has more than 2,000 members, or the offsets take more than 512 KiB";

@@ -224,6 +224,7 @@ void offsets_apply(struct groups *groups, const struct coord_record *record)
     struct group *group = groups_make(groups, key.group);
     if (record->transactional) {
         pending_add(group, record, &key, &value);
+        group->commits_anonymously |= !groups->is_serving; /* the record does not tell */
     } else {
         offset_put(group, &key, &value, record->offset);
     }
@@ -378,9 +379,7 @@ static void put_commit(const struct groups *groups, const struct group *group,
 static enum kafka_error check_commit(struct group *group, const struct group_commit *commit)
 {
     if (group != NULL && (!commit->is_copy || group->kind->type == GROUP_SHARE)) {
-        enum kafka_error error = group->kind->check_commit(group, commit);
-        return error == KAFKA_NONE && group_has_guards(group) ? guard_check_commit(group, commit)
-                                                              : error;
+        return group->kind->check_commit(group, commit);
     }
     if (commit->generation < 0) {
         return KAFKA_NONE;
@@ -449,7 +448,13 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
     int64_t now_ms = loop_wall_ms(groups->log->loop);
     struct text principal = group_principal(groups, group, commit->user), topic = TEXT_NULL;
     size_t taken = group == NULL ? group_cost(commit->group_id) : 0;
+    bool is_guarded = group_has_guards(group) && !commit->is_from_tool && !commit->is_copy;
+    bool is_atomic = commit->in_txn || commit->generation < 0;
 
+    /* A member's plain commit loses only its old positions, so its other partitions advance. */
+    for (size_t i = 0; is_guarded && is_atomic && i < commit->n && error == KAFKA_NONE; i++) {
+        error = guard_check(group, commit, &commit->offsets[i]);
+    }
     if (error == KAFKA_NONE && group == NULL) {
         error = groups_check_new(groups, &refusal);
     }
@@ -467,7 +472,10 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
         kept_resets_put(groups, commit->group_id, RESET_MOVED, commit->offsets, commit->n);
     }
     for (size_t i = 0; i < commit->n; i++) {
-        error = commit_check(groups, group, principal, &commit->offsets[i], &taken);
+        error = is_guarded ? guard_check(group, commit, &commit->offsets[i]) : KAFKA_NONE;
+        if (error == KAFKA_NONE) {
+            error = commit_check(groups, group, principal, &commit->offsets[i], &taken);
+        }
         commit->errors[i] = (int16_t)error;
         if (error == KAFKA_NONE) {
             put_commit(groups, group, &batch, commit, i, now_ms);

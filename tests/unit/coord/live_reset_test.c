@@ -32,7 +32,8 @@ static enum kafka_error send_commit(struct sender from, int64_t offset, bool in_
                                     .offsets = &to,
                                     .errors = &error,
                                     .n = 1 };
-    return groups_commit(fx.groups, &c);
+    enum kafka_error result = groups_commit(fx.groups, &c);
+    return result != KAFKA_NONE ? result : error;
 }
 
 static enum kafka_error reset_to(int64_t offset)
@@ -218,14 +219,76 @@ static void waiting_joins_are_refused(void **state)
     close_fixture();
 }
 
+/* Commits the offset for the partitions 0 and 2, and returns the mask of those that have it. */
+static int commit_two(struct sender from, int64_t offset, bool in_txn)
+{
+    const struct group_offset to[] = { { text_of("t"), topic_id(0), 0, offset, -1, TEXT_NULL },
+                                       { text_of("t"), topic_id(0), 2, offset, -1, TEXT_NULL } };
+    int16_t errors[2];
+    const struct group_commit c = { .group_id = G,
+                                    .member_id = from.id,
+                                    .generation = from.generation,
+                                    .in_txn = in_txn,
+                                    .producer_id = 7,
+                                    .version = in_txn ? 3 : 9,
+                                    .retention_ms = -1,
+                                    .offsets = to,
+                                    .errors = errors,
+                                    .n = 2 };
+    size_t n_records = fx.n_records;
+    int mask = 0;
+    if (groups_commit(fx.groups, &c) == KAFKA_NONE) {
+        mask = (errors[0] == KAFKA_NONE ? 1 : 0) | (errors[1] == KAFKA_NONE ? 4 : 0);
+    }
+    assert_int_equal(fx.n_records - n_records, __builtin_popcount((unsigned)mask));
+    return mask;
+}
+
+/* Many applications commit a map of offsets that they never clear. */
+static void an_old_position_does_not_block_other_partitions(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < countof(JOINS); i++) {
+        open_at_60(JOINS[i], NULL);
+        assert_error(reset_to(61), KAFKA_NONE);
+        assert_int_equal(commit_two(OUTSIDER, 60, false), 0);
+        struct sender member = JOINS[i]();
+        fetch();
+        assert_int_equal(commit_two(member, 60, true), 0);
+        assert_int_equal(commit_two(member, 60, false), 4);
+        assert_int_equal(committed(), 61);
+        close_fixture();
+    }
+}
+
+/* The record of the first fetch would take precedence over the transaction's record. */
+static void no_transaction_commits_before_the_first_fetch(void **state)
+{
+    (void)state;
+    open_at_60(join_dynamic, NULL);
+    assert_error(reset_to(61), KAFKA_NONE);
+    struct sender member = join_dynamic();
+    assert_error(send_commit(member, 61, true), KAFKA_ILLEGAL_GENERATION);
+    fetch();
+    assert_error(send_commit(member, 61, true), KAFKA_NONE);
+    fixture_close(&fx);
+}
+
 static void a_rejoined_member_commits_only_its_own_partitions(void **state)
 {
     (void)state;
     open_at_60(join_consumer, NULL);
     assert_error(reset_to(61), KAFKA_NONE);
-    assert_int_equal(told(beat("b", 0, 0)), ALL);
+    const struct beat *first = beat("b", 0, 0);
+    assert_int_equal(told(first), ALL);
     struct sender rejoined = join_consumer();
     assert_error(commit("a", rejoined.generation, 3, true, 2), KAFKA_ILLEGAL_GENERATION);
+    fetch();
+    assert_int_equal(commit_two(rejoined, 61, false), 0);
+    int64_t kept = told(beat("b", first->out.member_epoch, ALL));
+    int32_t epoch = beat("b", first->out.member_epoch, kept)->out.member_epoch;
+    assert_int_equal(kept, 3);
+    assert_int_equal(commit_two((struct sender){ text_of("b"), epoch }, 61, false), 1);
     close_fixture();
 }
 
@@ -300,6 +363,19 @@ static void unsupported_groups_are_refused(void **state)
     fixture_close(&fx);
 }
 
+/* Otherwise the guard would refuse all further transactions of such an application. */
+static void a_new_coordinator_rewinds_only_after_a_transaction_of_a_member(void **state)
+{
+    (void)state;
+    struct sender member = open_at_60(join_dynamic, NULL);
+    assert_error(send_commit(OUTSIDER, 60, true), KAFKA_NONE);
+    fixture_reload(&fx);
+    assert_unsupported(10, "without a member id");
+    assert_error(send_commit(member, 60, true), KAFKA_NONE);
+    assert_error(reset_to(10), KAFKA_NONE);
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -308,9 +384,12 @@ int main(void)
         cmocka_unit_test(no_log_has_the_new_offset_and_an_old_member),
         cmocka_unit_test(a_failed_append_changes_no_offset),
         cmocka_unit_test(waiting_joins_are_refused),
+        cmocka_unit_test(an_old_position_does_not_block_other_partitions),
+        cmocka_unit_test(no_transaction_commits_before_the_first_fetch),
         cmocka_unit_test(a_rejoined_member_commits_only_its_own_partitions),
         cmocka_unit_test(the_guard_expires),
         cmocka_unit_test(unsupported_groups_are_refused),
+        cmocka_unit_test(a_new_coordinator_rewinds_only_after_a_transaction_of_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

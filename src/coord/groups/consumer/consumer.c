@@ -402,24 +402,27 @@ static int64_t consumer_idle_since_ms(const struct group *base, const struct com
     return group->core.epoch == group->core.target_epoch ? committed->committed_ms : -1;
 }
 
-/* An older epoch is good for partitions that the member had then, and still has (KIP-1251).
- * After a live reset, a member that has rejoined may still have old positions of any partition. */
+bool consumer_has_held(const struct consumer_member *member, const struct group_offset *offset,
+                       int32_t epoch)
+{
+    const struct member_position *at = &member->position;
+    const struct assigned *held =
+        assignment_find(&at->assigned, &offset->topic_id, offset->partition);
+    if (held == NULL) {
+        held = assignment_find(&at->revoking, &offset->topic_id, offset->partition);
+    }
+    return held != NULL && held->epoch <= epoch;
+}
+
+/* An older epoch is good for partitions that the member had then, and still has (KIP-1251). */
 static bool consumer_may_commit(const struct consumer_member *member,
                                 const struct group_commit *commit)
 {
-    const struct member_position *at = &member->position;
-    if (commit->generation > at->epoch ||
-        (commit->generation == at->epoch && !group_has_guards(member->group->core.base))) {
-        return commit->generation == at->epoch;
+    if (commit->generation >= member->position.epoch) {
+        return commit->generation == member->position.epoch;
     }
     for (size_t i = 0; i < commit->n; i++) {
-        const struct group_offset *offset = &commit->offsets[i];
-        const struct assigned *held =
-            assignment_find(&at->assigned, &offset->topic_id, offset->partition);
-        if (held == NULL) {
-            held = assignment_find(&at->revoking, &offset->topic_id, offset->partition);
-        }
-        if (held == NULL || held->epoch > commit->generation) {
+        if (!consumer_has_held(member, &commit->offsets[i], commit->generation)) {
             return false;
         }
     }

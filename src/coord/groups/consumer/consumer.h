@@ -127,6 +127,10 @@ size_t consumer_member_cost(struct text id, const struct consumer_member_value *
 void consumer_charge(struct consumer_group *group, size_t bytes);
 void consumer_refund(struct consumer_group *group, size_t bytes);
 
+/* Returns true if the member has the offset's partition, and already had it in that epoch. */
+bool consumer_has_held(const struct consumer_member *member, const struct group_offset *offset,
+                       int32_t epoch);
+
 static inline bool member_is_classic(const struct consumer_member *member)
 {
     return member->metadata.classic != NULL;
