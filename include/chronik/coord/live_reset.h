@@ -8,6 +8,7 @@ enum { LIVE_RESET_MAX = 400 }; /* partitions, because a reset takes one turn */
 
 struct live_reset {
     struct group_commit commit; /* needs its group, client, user, offsets and errors */
+    const bool *may_rewind;     /* for each offset; false: the group must not have passed it */
     bool only_validates;
 
     /* Out. */

@@ -52,6 +52,10 @@ void handle_reset_offsets(struct request *request)
         out->error_message =
             text_of("a live reset takes 1 to 400 partitions: choose some with --topic");
     } else if (groups != NULL && (error = reset_offsets_collect(list, groups)) == KAFKA_NONE) {
+        bool *may_rewind = request_alloc(request, list->n, sizeof *may_rewind);
+        for (size_t i = 0; i < list->n; i++) {
+            may_rewind[i] = in->offsets[i].may_rewind;
+        }
         struct live_reset reset = {
             .commit = { .group_id = in->group_id,
                         .client_id = request->header.client_id,
@@ -59,6 +63,7 @@ void handle_reset_offsets(struct request *request)
                         .offsets = list->offsets,
                         .errors = list->errors,
                         .n = list->n },
+            .may_rewind = may_rewind,
             .only_validates = in->validate_only,
         };
         error = groups_reset_live(groups, &reset);

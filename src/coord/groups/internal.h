@@ -363,6 +363,9 @@ void pending_end(struct groups *groups, const struct coord_record *marker);
 void pending_abort_restored(struct groups *groups);
 
 bool pending_has(const struct group *group, struct text topic, int32_t partition);
+
+/* Returns true if an open transaction has a higher offset of that partition. */
+bool pending_exceeds(const struct group *group, const struct group_offset *offset);
 void pending_remove(struct group *group, struct text topic, int32_t partition);
 void pending_forget(struct group *group); /* all of them */
 

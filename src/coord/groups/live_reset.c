@@ -78,16 +78,23 @@ enum kafka_error guard_check(const struct group *group, const struct group_commi
                                                                      : KAFKA_ILLEGAL_GENERATION;
 }
 
+/* Returns true if the group has committed a higher offset, or is about to. */
+static bool live_reset_rewinds(const struct group *group, const struct group_offset *to)
+{
+    struct group_offset from;
+    return pending_exceeds(group, to) ||
+           (groups_offset(group->groups, group->id, to->topic, to->partition, &from) &&
+            to->offset < from.offset);
+}
+
 void guard_put(const struct group *group, const struct group_commit *commit,
                const struct group_offset *offset, struct offset_commit_value *value)
 {
     const struct committed *guarded = guard_find(group, offset->topic, offset->partition);
     if (commit->guarded_until_s > 0) {
         /* A repeated request finds its own offset, and keeps the direction. */
-        const struct committed *c = offsets_find(group, offset->topic, offset->partition);
-        bool rewinds = c != NULL && offset->offset < c->offset;
         value->guarded_until_s = commit->guarded_until_s;
-        value->guard = (int8_t)((rewinds ? GUARD_REWOUND : 0) |
+        value->guard = (int8_t)((live_reset_rewinds(group, offset) ? GUARD_REWOUND : 0) |
                                 (guarded != NULL ? guarded->guard & GUARD_REWOUND : 0));
     } else if (guarded != NULL && guarded->offset == offset->offset && !commit->is_from_tool) {
         value->guarded_until_s = guarded->guarded_until_s;
@@ -183,9 +190,8 @@ static const char *live_reset_refusal(const struct group *group, const struct gr
     size_t bytes = 0;
     bool rewinds = false;
     for (const struct group_offset *to = commit->offsets; to < commit->offsets + commit->n; to++) {
-        const struct committed *c = offsets_find(group, to->topic, to->partition);
-        rewinds |= c != NULL && to->offset < c->offset;
-        bytes += group->id.len + to->topic.len + to->metadata.len + sizeof *c;
+        rewinds |= live_reset_rewinds(group, to);
+        bytes += group->id.len + to->topic.len + to->metadata.len + sizeof(struct committed);
     }
     if (group->kind->type == GROUP_SHARE) {
         return "it is a share group, whose members hold records instead of positions";
@@ -208,8 +214,7 @@ static const char *live_reset_refusal(const struct group *group, const struct gr
     }
     if (live_reset_may_lose_members(group)) {
         return "with the consumer protocol, only Java, librdkafka and franz-go are known to "
-               "rejoin, "
-               "and a member has sent this coordinator no heartbeat of those libraries";
+               "rejoin, and a member has sent this coordinator no heartbeat of those libraries";
     }
     if (rewinds && group->commits_anonymously) {
         return "its transactions may commit without a member id, as those of KafkaJS do, so an "
@@ -247,6 +252,13 @@ enum kafka_error groups_reset_live(struct groups *groups, struct live_reset *res
     }
     if (group == NULL) {
         return KAFKA_GROUP_ID_NOT_FOUND;
+    }
+    for (size_t i = 0; i < commit->n; i++) {
+        if (!reset->may_rewind[i] && live_reset_rewinds(group, &commit->offsets[i])) {
+            reset->refusal = "the group has meanwhile committed a higher offset, or has one in an "
+                             "open transaction: repeat the command to get a new plan";
+            return KAFKA_OFFSET_OUT_OF_RANGE;
+        }
     }
     if ((reset->refusal = live_reset_refusal(group, commit)) != NULL) {
         return KAFKA_POLICY_VIOLATION;

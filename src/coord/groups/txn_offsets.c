@@ -189,6 +189,20 @@ bool pending_has(const struct group *group, struct text topic, int32_t partition
     return pending_find(group, topic, partition) != NULL;
 }
 
+bool pending_exceeds(const struct group *group, const struct group_offset *offset)
+{
+    const struct pending_partition *p = pending_find(group, offset->topic, offset->partition);
+    if (p != NULL) {
+        list_each (it, &p->offsets) {
+            if (container_of(it, struct pending_offset, partition_link)->value.offset >
+                offset->offset) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void pending_drop_all(struct pending_partition *partition)
 {
     bool is_last; /* which takes the partition along */

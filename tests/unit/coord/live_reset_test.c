@@ -36,15 +36,22 @@ static enum kafka_error send_commit(struct sender from, int64_t offset, bool in_
     return result != KAFKA_NONE ? result : error;
 }
 
-static enum kafka_error reset_to(int64_t offset)
+static enum kafka_error send_reset(int64_t offset, bool may_rewind)
 {
     const struct group_offset to = { text_of("t"), topic_id(0), 0, offset, -1, text_of("") };
     int16_t error;
-    struct live_reset reset = { .commit = {
-                                    .group_id = G, .offsets = &to, .errors = &error, .n = 1 } };
+    struct live_reset reset = {
+        .commit = { .group_id = G, .offsets = &to, .errors = &error, .n = 1 },
+        .may_rewind = &may_rewind,
+    };
     enum kafka_error result = groups_reset_live(fx.groups, &reset);
     refusal = reset.refusal;
     return result;
+}
+
+static enum kafka_error reset_to(int64_t offset)
+{
+    return send_reset(offset, true);
 }
 
 static void fetch(void)
@@ -167,6 +174,19 @@ static void a_pending_transaction_does_not_replace_the_new_offset(void **state)
                                                         .key = bytes_of(COMMITS, sizeof COMMITS) });
         assert_false(groups_offset_is_pending(fx.groups, G, text_of("t"), 0));
         assert_int_equal(committed(), 10);
+        fixture_close(&fx);
+    }
+}
+
+static void a_skip_takes_back_no_commit_and_no_transaction(void **state)
+{
+    (void)state;
+    for (int in_txn = 0; in_txn <= 1; in_txn++) {
+        assert_error(send_commit(open_at_60(join_dynamic, NULL), 70, in_txn), KAFKA_NONE);
+        size_t n_records = fx.n_records;
+        assert_error(send_reset(61, false), KAFKA_OFFSET_OUT_OF_RANGE);
+        assert_int_equal(fx.n_records, n_records);
+        assert_error(send_reset(70, false), KAFKA_NONE);
         fixture_close(&fx);
     }
 }
@@ -381,6 +401,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_old_commit_replaces_the_new_offset),
         cmocka_unit_test(a_pending_transaction_does_not_replace_the_new_offset),
+        cmocka_unit_test(a_skip_takes_back_no_commit_and_no_transaction),
         cmocka_unit_test(no_log_has_the_new_offset_and_an_old_member),
         cmocka_unit_test(a_failed_append_changes_no_offset),
         cmocka_unit_test(waiting_joins_are_refused),

@@ -11,6 +11,11 @@ live_reset_send(struct ctl *ctl, const struct group *group, struct reset_offsets
 {
     struct admin *admin = &ctl->admin;
     request.group_id = group->id;
+    for (int32_t i = 0; i < request.n_offsets; i++) { /* only as the plan shows it */
+        struct reset_offsets_request_offset *to = &request.offsets[i];
+        const struct group_commit *from = group_committed(group, to->topic, to->partition);
+        to->may_rewind = from != NULL && to->offset < from->offset;
+    }
     struct client_call *call = admin_begin_about(admin, &wire_reset_offsets, 0, group->node,
                                                  client_group(group->id), &request);
     admin_wait(admin);
@@ -80,8 +85,9 @@ bool live_reset_plan(struct ctl *ctl, const struct group *group,
         ctl_note(ctl,
                  "The members (%d) are removed, and rejoin by themselves. All other partitions "
                  "resume at their committed offsets, so they repeat at most what was uncommitted. "
-                 "For up to %s, commits that would undo the reset are refused; an application "
-                 "that ends at a refused commit needs a restart.",
+                 "For up to %s, commits that would undo the reset are refused. An application "
+                 "that ends at a refused commit needs a restart, and an application that keeps "
+                 "its own offsets may rebalance for that time.",
                  response->member_count, units_time(response->guard_ms, &ctl->admin.arena));
         live_reset_warn_of_uncommitted(ctl, group, &request);
     }
