@@ -1,4 +1,4 @@
-/* The reset of a group whose consumers are running. docs/develop/groups.md has its rules. */
+/* The reset of a group whose consumers are running. docs/develop/groups.md has its limits. */
 #ifndef CHRONIK_COORD_LIVE_RESET_H
 #define CHRONIK_COORD_LIVE_RESET_H
 

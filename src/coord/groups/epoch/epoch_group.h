@@ -11,7 +11,7 @@
  *
  * A kind's group and member begin with the structs of this file, as the field `core`. An append may
  * free any member, and the group: pointers are looked up again afterwards, unless the records
- * delete nothing. docs/develop/groups.md lists the invariants. */
+ * delete nothing. */
 #ifndef CHRONIK_SRC_COORD_GROUPS_EPOCH_EPOCH_GROUP_H
 #define CHRONIK_SRC_COORD_GROUPS_EPOCH_EPOCH_GROUP_H
 
