@@ -81,14 +81,14 @@ MUTANTS = {
     ),
     "old-epochs-commit-anything (groups)": (
         "src/coord/groups/consumer/consumer.c",
-        "        if (held == NULL || held->epoch > commit->generation) {",
-        "        if (held != NULL && held->epoch < 0) {",
+        "    return held != NULL && held->epoch <= epoch;",
+        "    return held == NULL || held->epoch >= 0 || epoch < 0;",
         "coord-consumer_test", "old_epochs_commit_what_was_theirs",
     ),
     "old-epochs-commit-what-came-later (groups)": (
         "src/coord/groups/consumer/consumer.c",
-        "        if (held == NULL || held->epoch > commit->generation) {",
-        "        if (held == NULL) {",
+        "    return held != NULL && held->epoch <= epoch;",
+        "    return held != NULL && epoch >= 0;",
         "coord-consumer_test", "old_epochs_commit_what_was_theirs",
     ),
     "groups-hear-what-is-not-committed (12)": (
