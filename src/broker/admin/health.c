@@ -519,7 +519,7 @@ void health_name_missing_voters(const struct broker *broker, struct buf *to)
         int32_t id = broker->membership.voters[i].id;
         if (id != broker->node_id && cluster_link(broker, id) == NULL) {
             missing[n_missing++] = id;
-            n_refusing += addresses_node_refuses(broker, id);
+            n_refusing += addresses_refusal_by(broker, id) != PEER_ACCEPTED;
         }
     }
     unsigned n_present = broker->membership.n_voters - n_missing,

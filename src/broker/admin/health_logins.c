@@ -1,4 +1,4 @@
-/* The health check for clients namese logins keep failing, as they do after a password has been
+/* The health check for clients whose logins keep failing, as they do after a password has been
  * replaced. A single mistyped password causes no note. */
 #include "health_report.h"
 

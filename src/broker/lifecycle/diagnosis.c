@@ -185,12 +185,16 @@ bool diagnosis_awaits_nodes(const struct broker *broker)
 
 /* ---- while the node waits ---------------------------------------------------------------------*/
 
-static bool diagnosis_reaches_majority(const struct broker *broker)
+/* With `counts_refusals`, a voter also counts if it runs, and objects only to a secret or release.
+ * An empty node or a node of another cluster may have replaced a lost voter. */
+static bool diagnosis_reaches_majority(const struct broker *broker, bool counts_refusals)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < broker->membership.n_voters; i++) {
         int32_t id = broker->membership.voters[i].id;
-        n += id == broker->node_id || cluster_link(broker, id) != NULL;
+        enum peer_refusal why = counts_refusals ? addresses_refusal_by(broker, id) : PEER_ACCEPTED;
+        n += id == broker->node_id || cluster_link(broker, id) != NULL ||
+             why == PEER_WRONG_SECRET || why == PEER_WRONG_VERSION || why == PEER_OLD_RELEASE;
     }
     return broker->membership.n_voters == 0 || 2 * n > broker->membership.n_voters;
 }
@@ -222,8 +226,9 @@ static struct node_plan *diagnosis_without_controller(struct broker *broker)
         meta_is_older_copy(broker->meta)) {
         return diagnosis_older_metadata(broker, PROBLEM_METADATA_OLDER);
     }
-    if (diagnosis_reaches_majority(broker)) {
-        bool waits = broker->meta != NULL && meta_waits_after_rollback(broker->meta);
+    if (diagnosis_reaches_majority(broker, true)) {
+        bool waits = diagnosis_reaches_majority(broker, false) && broker->meta != NULL &&
+                     meta_waits_after_rollback(broker->meta);
         return waits ? diagnosis_older_metadata(broker, PROBLEM_VOTER_ROLLED_BACK) : NULL;
     }
     struct node_plan *plan = diagnosis_of_voter(broker, PROBLEM_VOTERS_LOST);

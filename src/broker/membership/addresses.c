@@ -293,15 +293,15 @@ struct options_address addresses_of_node(const struct broker *broker, int32_t no
     return (struct options_address){ 0 };
 }
 
-bool addresses_node_refuses(const struct broker *broker, int32_t node)
+enum peer_refusal addresses_refusal_by(const struct broker *broker, int32_t node)
 {
     const struct addresses *all = broker->membership.addresses;
     for (unsigned i = 0; all != NULL && i < all->n; i++) {
         if (all->items[i].node == node && all->items[i].state == ADDRESS_REFUSES) {
-            return true;
+            return all->items[i].refusal;
         }
     }
-    return false;
+    return PEER_ACCEPTED;
 }
 
 /* Appends the first of the two settings that is made, with its origin; or else `otherwise`. */

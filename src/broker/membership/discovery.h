@@ -80,8 +80,8 @@ const char *addresses_refusal(const struct broker *broker);
 /* Returns the address at which this start has found the node; the host is NULL if there is none. */
 struct options_address addresses_of_node(const struct broker *broker, int32_t node);
 
-/* Returns true if the node runs, but a link with it was refused. */
-bool addresses_node_refuses(const struct broker *broker, int32_t node);
+/* Returns why the last link with the node was refused, or PEER_ACCEPTED. */
+enum peer_refusal addresses_refusal_by(const struct broker *broker, int32_t node);
 
 /* Appends "; " and the source of this node's value to which the refusal objects; or nothing.
  * PEER_ACCEPTED stands for the refusal at any address. */
