@@ -33,8 +33,9 @@ struct progress_verdict progress_judge(const struct progress_facts *f)
         return v;
     }
     v.at_least = v.lag = max_i64(f->end - f->committed, 0);
-    v.has_unread = f->committed < records_end;
-    v.is_expiring = v.has_unread && max_i64(f->committed, f->start) < f->expiring_end;
+    int64_t next = max_i64(f->committed, f->start);
+    v.has_unread = next < records_end;
+    v.is_expiring = v.has_unread && next < f->expiring_end;
     /* Consumers commit the offset of the marker that follows their last record. */
     int64_t passed = min_i64(max_i64(f->start, 0), records_end) - f->committed;
     v.warns = true;

@@ -236,8 +236,10 @@ static void fetch_request_note_refusal(const struct request *request,
     connection_note_refusal(request, topic != NULL ? &topic->id : &UUID_ZERO, error);
 }
 
-static void fetch_request_note_run(const struct request *request, const struct fetch_entry *entry,
-                                   const struct partition *p)
+/* `entry` has the records that are sent. NULL: the client waits for records. */
+static inline void fetch_request_note_run(const struct request *request,
+                                          const struct fetch_entry *entry,
+                                          const struct partition *p)
 {
     struct api_connection *connection = request_connection(request);
     struct fetch_run *runs = request->api->coord->fetch_runs;
@@ -247,8 +249,13 @@ static void fetch_request_note_run(const struct request *request, const struct f
     if (connection->reader == 0) {
         connection->reader = fetch_run_client(request->header.client_id, request->peer->ip);
     }
-    fetch_runs_note(runs, fetch_run_key(connection->reader, &p->topic->id, p->index), entry->offset,
-                    entry->next, request->received_ns);
+    uint64_t key = fetch_run_key(connection->reader, &p->topic->id, p->index);
+    if (entry != NULL) {
+        fetch_runs_note(runs, key, connection->id, entry->offset, entry->next,
+                        request->received_ns);
+    } else {
+        fetch_runs_note_poll(runs, key, connection->id);
+    }
 }
 
 static void fetch_request_fill_partition(struct request *request, struct fetch_entry *entry,
@@ -372,6 +379,7 @@ static void fetch_request_note_polls(struct request *request, const struct fetch
                 container_of(node, struct fetch_entry, node)->watch.partition;
             if (p != NULL) {
                 connection_note_poll(request, &p->topic->id);
+                fetch_request_note_run(request, NULL, p);
             }
         }
     }

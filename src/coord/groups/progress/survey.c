@@ -108,7 +108,7 @@ static void survey_own_runs(const struct coord *coord, const struct partition_en
         if (run->key == (uint64_t)in->readers[i]) {
             out->runs[out->n_runs++] = (struct partition_ends_response_run){
                 .reader = in->readers[i],
-                .records = run->next - run->first,
+                .records = run->connection != 0 ? run->next - run->first : -1,
                 .age_ms = (int64_t)((loop_now_ns(coord->loop) - run->began_ns) / NS_PER_MS),
             };
         }

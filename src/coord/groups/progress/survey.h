@@ -63,7 +63,8 @@ void tracks_note_uncommitted(struct group *group, const struct assigned_partitio
 int64_t survey_get_log(const struct group_survey *survey, const struct image_topic *topic,
                        int32_t partition, struct progress_facts *facts);
 
-/* Returns the number of records that the member has fetched since the assignment. */
+/* Returns the number of records that the member has fetched since the assignment, or -1 if the
+ * fetches may have been those of another program. */
 int64_t survey_get_fetched(const struct group_survey *survey, const struct track *track);
 
 /* Returns true if the wall-clock time lies within the last step. */

@@ -177,9 +177,9 @@ static int64_t track_count_waiting(struct track *track, const struct group_surve
         track->assigned_end = facts->end;
     }
     if (facts->records_end > facts->start) {
-        int64_t arrived = facts->records_end - track->assigned_end;
-        track->waiting =
-            max_i64(track->waiting, max_i64(arrived, survey_get_fetched(survey, track)));
+        int64_t fetched = survey_get_fetched(survey, track);
+        track->waiting = max_i64(fetched >= 0 ? max_i64(track->waiting, fetched) : 0,
+                                 facts->records_end - track->assigned_end);
     }
     return facts->end >= 0 || track->waiting > 0 ? track->waiting : -1;
 }
