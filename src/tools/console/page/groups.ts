@@ -65,6 +65,10 @@ interface Summary {
 
 const FINDINGS_SHOWN = 5;
 
+// The commands of a row. A group's id may resemble flags, and comes either before or after them.
+const LOOK = /^chronikctl consume .*--offset (\d+) /;
+const SEEK = /^chronikctl group seek(?:| [^]*) --topic \S+ --to (\w+)( --live)?/;
+
 export function state(name: string): HTMLElement {
     const kinds: { [state: string]: string } = { stable: "good", empty: "", dead: "bad" };
     return badge(name || "not known", kinds[name.toLowerCase()] ?? "note");
@@ -203,9 +207,8 @@ function finding(row: Commit, may: May): HTMLElement {
     const { topic } = row,
         partition = String(row.partition);
     const step = (line: string): Child => {
-        const [, at] = / --partition \d+ --offset (\d+) /.exec(line) ?? [];
-        const [, to] = / --topic \S+ --to (\w+)/.exec(line) ?? [];
-        const live = row.member ?? "";
+        const [, at] = LOOK.exec(line) ?? [];
+        const [, to, live] = SEEK.exec(line) ?? [];
         const seek = (): void =>
             change(prefilled(reset(row.group), { to, topic, partition, live }));
         if (at) {
