@@ -218,6 +218,7 @@ static const struct {
     { KAFKA_CORRUPT_MESSAGE, "CorruptRecord", NULL },
     { KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL, "This server does not host this topic-partition." },
     { KAFKA_REQUEST_TIMED_OUT, "Timeout", "The request timed out." },
+    { KAFKA_NETWORK_EXCEPTION, "Network", NULL },
     { KAFKA_INVALID_TOPIC_EXCEPTION, "InvalidTopic", NULL },
     { KAFKA_TOPIC_AUTHORIZATION_FAILED, "TopicAuthorization", "Topic authorization failed." },
     { KAFKA_GROUP_AUTHORIZATION_FAILED, "GroupAuthorization", "Group authorization failed." },

@@ -187,8 +187,10 @@ static struct text profile_find_login(struct shell *shell, struct profile *p,
         p->mechanism = text_of("GSSAPI"); /* the default of Kafka's clients */
     }
     if (!sasl_mechanism_find(p->mechanism, &to->mechanism)) {
-        return text_of(
-            "sasl.mechanism has to be SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, GSSAPI or OAUTHBEARER");
+        return arena_printf(&shell->line,
+                            "sasl.mechanism has to be SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, GSSAPI "
+                            "or OAUTHBEARER, but is %s%.*s",
+                            p->mechanism.len > 0 ? "" : "not set", TEXT_ARG(p->mechanism));
     }
     if (to->mechanism == SASL_OAUTHBEARER) {
         return profile_open_oauth(shell, p->all, &jaas, to);
@@ -201,8 +203,10 @@ static struct text profile_find_login(struct shell *shell, struct profile *p,
     }
     profile_warn_of_line_break(shell, "sasl.password", p->password);
     if (to->user.len == 0 || to->password.len == 0) {
-        return text_of("user or password is missing: set sasl.username and sasl.password, or "
-                       "sasl.jaas.config=... username=\"NAME\" password=\"PASSWORD\";");
+        return arena_printf(&shell->line,
+                            "the %s is missing: set sasl.username and sasl.password, or "
+                            "sasl.jaas.config=... username=\"NAME\" password=\"PASSWORD\";",
+                            to->password.len == 0 ? "password" : "user");
     }
     return TEXT_NULL;
 }
