@@ -575,17 +575,16 @@ static void a_stop_frees_a_produce_that_has_parts_left(struct node *node, struct
     bool had_work;
     restart(node, &had_work); /* later starts have the secret among their options */
     size_t n_left_when_idle = restart(node, &had_work);
-    int64_t before = 0;
-    for (unsigned i = 0; !had_work; i++) { /* a slow write can make a stop outlast the request */
-        check(i < 3);
-        before = t0_end(node);
-        produce(client, ITEMS, 1, false, &told);
-        while (t0_end(node) == before && world_step(world->now_ns + NS_PER_S)) {
-        }
-        client_drop(client, 0);
-        world_run(world->now_ns + NS_PER_MS);
-        check(restart(node, &had_work) <= n_left_when_idle);
+    int64_t before = t0_end(node);
+    produce(client, ITEMS, 1, false, &told);
+    while (t0_end(node) == before && world_step(world->now_ns + NS_PER_S)) {
     }
+    client_drop(client, 0);
+    /* A stop waits for the requests of open connections, and a FIN may travel for milliseconds. */
+    while (server_counters(node->broker->server)->connections_open > 0) {
+        check(world_step(world->now_ns + NS_PER_S));
+    }
+    check(restart(node, &had_work) <= n_left_when_idle && had_work);
     check(t0_end(node) > before && t0_end(node) < before + ITEMS);
 }
 
