@@ -5,6 +5,8 @@
 #include "tools/chronikctl/commands/cluster/clients_survey.h"
 #include "tools/shell/units.h"
 
+#include <chronik/meta/registry_record.h>
+
 #define UNUSED_DEFAULT "7d"
 
 void run_topic_unused(struct ctl *ctl)
@@ -39,7 +41,8 @@ void run_topic_unused(struct ctl *ctl)
             survey_find_topic(&survey, &uses, topic->metadata->name);
         int64_t used_ms = survey_latest(use.write_age_ms, use.read_age_ms);
         /* The broker reads its own topics without fetching. */
-        bool is_used = topic->metadata->is_internal || (used_ms >= 0 && used_ms < idle_ms);
+        bool is_used = topic->metadata->is_internal || text_is(use.name, registry_topic.name) ||
+                       (used_ms >= 0 && used_ms < idle_ms);
         bool is_unused = !is_used && use.known_ms >= idle_ms;
         if (is_unused || lists_all) {
             output_text(&ctl->output, use.name);
