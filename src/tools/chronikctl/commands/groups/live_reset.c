@@ -76,6 +76,23 @@ static void live_reset_warn_of_uncommitted(struct ctl *ctl, const struct group *
     }
 }
 
+/* The skip that group describe offers becomes a rewind once the group has passed the record. */
+static void live_reset_warn_of_rewind(struct ctl *ctl, const struct group *group,
+                                      const struct reset_offsets_request *request)
+{
+    for (int32_t i = 0; i < request->n_offsets; i++) {
+        const struct reset_offsets_request_offset *to = &request->offsets[i];
+        if (to->may_rewind) {
+            ctl_note(ctl,
+                     "warning: committed records are processed again. For example, %.*s-%d moves "
+                     "backwards from %" PRId64 " to %" PRId64 ".",
+                     TEXT_ARG(to->topic), to->partition,
+                     group_committed(group, to->topic, to->partition)->offset, to->offset);
+            return;
+        }
+    }
+}
+
 bool live_reset_plan(struct ctl *ctl, const struct group *group,
                      struct reset_offsets_request request)
 {
@@ -90,6 +107,7 @@ bool live_reset_plan(struct ctl *ctl, const struct group *group,
                  "its own offsets may rebalance for that time.",
                  response->member_count, units_time(response->guard_ms, &ctl->admin.arena));
         live_reset_warn_of_uncommitted(ctl, group, &request);
+        live_reset_warn_of_rewind(ctl, group, &request);
     }
     return response != NULL;
 }
