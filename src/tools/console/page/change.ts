@@ -26,13 +26,15 @@ export interface Change {
     shown?: (values: { [name: string]: string }) => string; // the command, if it is another one
     upload?: (values: { [name: string]: string }) => string; // the content of the command's file
     plan?: boolean; // the command can show what it would do
+    // Compares the previewed plan with a new plan before the change, and throws if it is outdated.
+    recheck?: (previewed: Row[], current: Row[], values: { [name: string]: string }) => void;
     yes?: boolean; // it asks otherwise
     danger?: string; // the name that has to be typed; the text or the plan says what is lost
     result?: boolean; // what it answers has to be read, like a new password
     done?: (values: { [name: string]: string }) => void;
 }
 
-type Row = { [column: string]: unknown };
+export type Row = { [column: string]: unknown };
 
 const ROWS_SHOWN = 100; // of a plan
 
@@ -150,6 +152,7 @@ export function change(what: Change): void {
     const dialog = h("dialog", { class: "change" }, form);
     let ready: string[] | null = null; // what has been shown, and may be done
     let values: { [name: string]: string } = {};
+    let previewed: Row[] = [];
 
     const close = (): void => {
         dialog.close();
@@ -180,6 +183,7 @@ export function change(what: Change): void {
             ? [[what.shown(values), ""]]
             : await act<[string, string]>(["preview", ...whole]);
         ready = words;
+        previewed = rows;
         show(
             preview,
             rows.length > 0 ? answer(rows) : null,
@@ -204,6 +208,9 @@ export function change(what: Change): void {
     };
     const make = async (words: string[]): Promise<void> => {
         go.textContent = "Working \u2026";
+        if (what.recheck) {
+            what.recheck(previewed, await act<Row>(withUpload(withFlag(words, "--plan"))), values);
+        }
         let said = "";
         const whole = withUpload(what.yes ? withFlag(words, "--yes") : words);
         const rows = await act<Row>(whole, (text) => (said = text));

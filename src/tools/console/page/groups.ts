@@ -3,7 +3,7 @@
 
 import { ask, askEach, Failure, repeat } from "./ask";
 import { browse } from "./browse";
-import { Change, change, prefilled } from "./change";
+import { Change, change, prefilled, Row } from "./change";
 import { line, meter, spark } from "./chart";
 import { button, Child, h, show, written } from "./dom";
 import { number, plural, short, span } from "./format";
@@ -174,11 +174,29 @@ function literally(name: string): string {
     return /[*?[]/.test(name) ? name.replace(/[*?[\]\\]/g, "\\$&") : name;
 }
 
+/** The command resolves its position anew. If the group has moved, a skip could become a rewind,
+ * and a relative skip would pass other records than those of the preview. */
+function recheckReset(previewed: Row[], current: Row[], { to }: { [name: string]: string }): void {
+    const place = (row: Row): string => `${row.topic}-${row.partition}`;
+    const rewinds = (row?: Row): boolean => Number(row?.then) < Number(row?.now);
+    const shown = new Map(previewed.map((row) => [place(row), row]));
+    for (const row of current) {
+        const before = shown.get(place(row));
+        if (/^\+\d+$/.test(to) ? row.now !== before?.now : rewinds(row) && !rewinds(before)) {
+            throw new Failure(
+                `The group's offset in ${place(row)} has moved since the preview. ` +
+                    "Nothing was changed.",
+            );
+        }
+    }
+}
+
 function reset(name: string): Change {
     return {
         title: "Reset the offsets of " + name,
         doing: "Reset offsets",
         plan: true,
+        recheck: recheckReset,
         yes: true,
         fields: [
             {
