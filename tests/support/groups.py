@@ -25,12 +25,12 @@ def find_coordinator(connection, group):
     return wire.Reader(wire.request(connection, 10, 0, wire.string(group))).take("hi")
 
 
-def join(connection, group, member, session_ms=300000, instance=None, topics=()):
+def join(connection, group, member, session_ms=300000, instance=None, topics=(), protocol="range"):
     """JoinGroup v5: {"error", "generation", "leader", "member", "members"}."""
     body = wire.string(group) + struct.pack(">ii", session_ms, session_ms) + wire.string(member)
     body += nullable(instance) + wire.string("consumer") + struct.pack(">i", 1)
     subscription = struct.pack(">hi", 0, len(topics)) + b"".join(map(wire.string, topics))
-    body += wire.string("range") + data(subscription + b"\xff\xff\xff\xff")
+    body += wire.string(protocol) + data(subscription + b"\xff\xff\xff\xff")
     answer = wire.Reader(wire.request(connection, 11, 5, body))
     _, error, generation = answer.take("ihi")
     answer.string()
@@ -185,9 +185,9 @@ class Coordinator:
             time.sleep(0.005)
         raise TimeoutError("group %s: %s" % (self.group, said))
 
-    def become_member(self, topics=(), assigned=b"all", session_ms=300000):
+    def become_member(self, topics=(), assigned=b"all", session_ms=300000, protocol="range"):
         """Joins alone and leads; returns what join() returned."""
-        subscribe = functools.partial(join, session_ms=session_ms, topics=topics)
+        subscribe = functools.partial(join, session_ms=session_ms, topics=topics, protocol=protocol)
         me = self.ask(subscribe, "")
         if me["error"] == 79:  # MEMBER_ID_REQUIRED
             me = self.ask(subscribe, me["member"])

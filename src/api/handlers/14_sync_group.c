@@ -5,6 +5,8 @@
  * those of the group. */
 #include "handlers.h"
 
+#include <chronik/coord/live_reset.h>
+
 struct sync_state {
     struct group_sync sync;
     struct request *request;
@@ -40,6 +42,9 @@ void handle_sync_group(struct request *request)
     };
     struct groups *groups = coord_state(request->api->coord, COORD_GROUPS, in->group_id, &error);
     if (refused == KAFKA_NONE && complete && in->group_id.len > 0 && groups != NULL) {
+        if (request->login != NULL && request->login->library->drops_positions) {
+            groups_note_library(groups, in->group_id, in->member_id);
+        }
         groups_sync(groups, &state->sync);
         return;
     }

@@ -67,7 +67,7 @@ struct classic_member {
     bool is_new; /* has not completed a join phase yet */
     bool heard;  /* since the load; false: known from the log only */
     bool pending_sync;
-    bool drops_positions; /* as in struct library; known from its first heartbeat on */
+    bool drops_positions; /* as in struct library; known from a SyncGroup or heartbeat */
     int32_t former_epoch; /* in the consumer group that this one was until this rebalance; or 0 */
     struct group_join *join; /* awaits the end of the join phase; NULL: it does not */
     struct group_sync *sync; /* awaits the assignment */
