@@ -53,14 +53,14 @@ class Bench(contextlib.ExitStack):
         o.dir.mkdir(parents=True, exist_ok=True)
         self.work = pathlib.Path(tempfile.mkdtemp(prefix=f"{o.suite_name}.", dir=o.dir))
         self.faults = ""  # of the nodes' ends
-        self.callback(self.finish)
+        self.callback(self.finish, self.work)  # A suite may move `work` to a disk below it.
 
-    def finish(self):
-        self.faults = node_ends.take_faults(self.work)
+    def finish(self, work):
+        self.faults = node_ends.take_faults(work)
         if self.has_failed or self.faults:
-            progress(f"kept: {self.work}")
+            progress(f"kept: {work}")
         else:
-            shutil.rmtree(self.work)
+            shutil.rmtree(work)
 
     def measure(self, workload, run):
         self.run = run
