@@ -165,6 +165,12 @@ MUTANTS = {
     ),
     "a-pause-counts-as-an-overload": (
         "src/storage/segment/direct_write.c",
+        "direct->n_slow > DEPTH_MAX",
+        "direct->n_slow > 0",
+        "storage-direct_write_test", "pauses_of_the_process_are_no_overload",
+    ),
+    "a-queue-of-reads-counts-as-an-overload": (
+        "src/storage/segment/direct_write.c",
         " || !write_back_is_behind(store)",
         "",
         "storage-direct_write_test", "only_a_slow_journal_beside_lagging_write_back_is_an_overload",

@@ -12,6 +12,7 @@
  * fall back to the journal at once. Small appends would wait behind them. So large appends yield
  * at the end of a segment, until a checkpoint covers the next segment. */
 #include "storage/internal.h"
+#include "storage/journal/depth.h"
 
 enum {
     QUEUED_MAX = 1024 * 1024, /* bytes in the journal at which large appends yield to small ones */
@@ -19,7 +20,7 @@ enum {
     LARGE_SEGMENT = 5000,     /* times `direct_bytes`: smaller segments fill too soon */
 };
 
-/* A slow journal write, with much in flight, makes large appends direct for a while. It is slow if
+/* A series of slow journal writes, with much in flight, makes large appends direct for a while if
  * the journal has advanced at less than 125 MB/s. */
 #define SLOW_WRITE_NS       (3 * NS_PER_MS)
 #define SLOW_NS_PER_BYTE    8
@@ -74,14 +75,16 @@ static uint64_t log_in_flight(const struct log *log, uint64_t most)
 }
 
 /* The disk cannot take two copies of the load if the journal is slow while write-back falls behind.
- * A pause of the process or a queue of reads delays a journal write too, but write-back keeps up.
+ * A pause of the process delays only the writes in flight. A queue of reads delays all journal
+ * writes, but write-back keeps up.
  * Direct appends remove the evidence. The verdict therefore expires soon, and lasts longer only if
  * the overload returns. */
 void direct_journal_wrote(struct store *store, uint64_t ns)
 {
     struct direct_writes *direct = &store->direct;
     uint64_t now_ns = loop_now_ns(store->loop), bytes = journal_in_flight(store->journal);
-    bool is_slow = ns >= max_u64(SLOW_WRITE_NS, bytes * SLOW_NS_PER_BYTE);
+    direct->n_slow = ns >= SLOW_WRITE_NS ? direct->n_slow + 1 : 0;
+    bool is_slow = direct->n_slow > DEPTH_MAX && ns >= bytes * SLOW_NS_PER_BYTE;
     if (!is_slow || bytes < direct_much(store) || !write_back_is_behind(store) ||
         now_ns < direct->overloaded_until_ns) {
         return;

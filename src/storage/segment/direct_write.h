@@ -26,6 +26,7 @@ struct direct_writes {
     bool yielded;       /* an append has yielded for another reason */
     uint64_t overtaken; /* bytes of small appends meanwhile, less those of large appends */
 
+    uint64_t n_slow;                             /* journal writes in a row */
     uint64_t overloaded_ns, overloaded_until_ns; /* see direct_journal_wrote() */
 
     struct job grow;     /* touches the pages of `growth` */

@@ -88,6 +88,7 @@ def read(turn, partitions=1, from_disk=True, beside_producer=False):
     turn.settle()
     if from_disk:
         turn.evict(topic)
+        turn.rig.pretouch()
     else:
         for path in turn.broker.files(topic):
             with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:

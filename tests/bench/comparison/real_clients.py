@@ -30,7 +30,7 @@ def arguments(p):
     p.add_argument("--pretouch-gb", type=int, default=3, help="of memory for the page cache")
 
 
-def pretouch(gigabytes):
+def reserve_memory(gigabytes):
     """Touches memory and frees it, because a virtual machine's first access to a page is slow.
     The returned mapping keeps one page of every 2 MiB, or the host would take the memory back."""
     memory = mmap.mmap(-1, gigabytes << 30, mmap.MAP_PRIVATE | mmap.MAP_POPULATE)
@@ -77,11 +77,13 @@ def measure_disk(o, rig, disk, nodes, results):
         warm_up(o, rig, running,
                 list(dict.fromkeys(WARM_UP_WITH.get(name, name) for _, name, _ in warm)))
         if o.pretouch_gb:
-            stack.enter_context(pretouch(o.pretouch_gb))
+            stack.enter_context(reserve_memory(o.pretouch_gb))
         for run, workload, name in sorted(turns, key=lambda t: WORKLOADS[t[1]].restarts_broker):
             chosen = WORKLOADS[workload]
             with (rig.started(PROCESSES[name], disks) if chosen.needs_new_broker else
                   contextlib.nullcontext(running[PROCESSES[name]])) as broker:
+                if nodes == 1:  # Each of three nodes soon has all the memory that it may use.
+                    rig.pretouch()
                 figures = Turn(rig, name, broker, o.seconds, o.scale).run(chosen.function)
             results.add(disk, (run, workload, name), figures, seconds=o.seconds, scale=o.scale,
                         durable_write_us=write_us)

@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import json
+import mmap
 import os
 import pathlib
 import random
@@ -13,6 +14,7 @@ import kafka_jars
 from comparison.nodes import Nodes
 
 RECORD_BYTES = 1024
+TURN_BYTES = 1 << 30  # of new memory that a turn may use
 PAYLOADS = 4096  # as in rdload.c
 QUIET_BYTES = 256 << 10  # An idle node writes less in a tenth of a second.
 
@@ -51,7 +53,7 @@ class Rig(contextlib.AbstractContextManager):
     def __init__(self, options, work):
         self.programs = {"chronikd": options.broker, "old": options.old}
         self.settings = dict(line.split("=", 1) for line in options.set)
-        self.work = work
+        self.work, self.pretouch_bytes = work, min(options.pretouch_gb << 30, TURN_BYTES)
         self.tools = instruments.Tools(options.build)
         self.class_path = kafka_jars.classpath()
         self.topics = (f"bench{n:05}" for n in itertools.count())
@@ -65,6 +67,16 @@ class Rig(contextlib.AbstractContextManager):
     def __exit__(self, *_):
         self.jvm.kill()
         self.jvm.wait()
+
+    def pretouch(self):
+        """Touches huge pages and frees them, because a virtual machine's first access to a page is
+        slow. chronikd's tails and the kernel's read-ahead need large blocks, which the reserve of
+        real_clients.py lacks. The host soon takes them back, so call this before each turn."""
+        with mmap.mmap(-1, max(self.pretouch_bytes, 1), mmap.MAP_PRIVATE) as memory:
+            with contextlib.suppress(OSError):  # The kernel has no huge pages.
+                memory.madvise(mmap.MADV_HUGEPAGE)
+            for at in range(0, len(memory), mmap.PAGESIZE):
+                memory[at] = 1
 
     def java(self, broker, command, settings=(), **arguments):
         return self.call(broker, command, f"address={broker.address}", *(f"+{s}" for s in settings),

@@ -92,12 +92,17 @@ static uint64_t append_some(struct fixture *fx, uint64_t *first)
     return fx->store->stats.direct_bytes - before;
 }
 
+enum { MANY = 2 * DEPTH_MAX };
+
 /* Reports a journal write that took `ns`, with so many bytes in flight and to be written back. */
-static void report_write(struct store *store, uint64_t ns, uint64_t in_flight, uint64_t unwritten)
+static void report_writes(struct store *store, unsigned n, uint64_t ns, uint64_t in_flight,
+                          uint64_t unwritten)
 {
     store->journal->queued += in_flight;
     store->slabs.unwritten_bytes += unwritten;
-    direct_journal_wrote(store, ns);
+    for (unsigned i = 0; i < n; i++) {
+        direct_journal_wrote(store, ns);
+    }
     store->slabs.unwritten_bytes -= unwritten;
     store->journal->queued -= in_flight;
 }
@@ -107,7 +112,7 @@ static uint64_t overload(struct fixture *fx, uint64_t ago_ns)
 {
     struct store *store = fx->store;
     store->direct.overloaded_until_ns = loop_now_ns(fx->loop) - ago_ns;
-    report_write(store, NS_PER_S, MIB(1), MIB(8));
+    report_writes(store, MANY, NS_PER_S, MIB(1), MIB(8));
     return store->direct.overloaded_ns;
 }
 
@@ -147,12 +152,26 @@ static void only_a_slow_journal_beside_lagging_write_back_is_an_overload(void **
 {
     struct fixture *fx = *state;
     begin_log(fx);
-    report_write(fx->store, NS_PER_S, MIB(1), 0);            /* a pause, or a queue of reads */
-    report_write(fx->store, 15 * NS_PER_MS, MIB(4), MIB(8)); /* a long queue on a fast disk */
-    report_write(fx->store, NS_PER_S, KIB(4), MIB(8));       /* little load */
+    report_writes(fx->store, MANY, NS_PER_S, MIB(1), 0); /* a queue of reads */
+    report_writes(fx->store, MANY, 15 * NS_PER_MS, MIB(4),
+                  MIB(8));                                    /* a long queue on a fast disk */
+    report_writes(fx->store, MANY, NS_PER_S, KIB(4), MIB(8)); /* little load */
     assert_int_equal(fx->store->direct.overloaded_until_ns, 0);
-    report_write(fx->store, 15 * NS_PER_MS, MIB(1), MIB(8));
+    report_writes(fx->store, MANY, 15 * NS_PER_MS, MIB(1), MIB(8));
     assert_true(fx->store->direct.overloaded_until_ns > loop_now_ns(fx->loop));
+    fixture_close(fx);
+}
+
+/* With many partitions, write-back is often behind on a fast disk too. */
+static void pauses_of_the_process_are_no_overload(void **state)
+{
+    struct fixture *fx = *state;
+    begin_log(fx);
+    for (unsigned pause = 0; pause < 10; pause++) {
+        report_writes(fx->store, 1, NS_PER_MS / 2, MIB(1), MIB(8));
+        report_writes(fx->store, DEPTH_MAX, 15 * NS_PER_MS, MIB(1), MIB(8));
+    }
+    assert_int_equal(fx->store->direct.overloaded_until_ns, 0);
     fixture_close(fx);
 }
 
@@ -607,6 +626,7 @@ int main(void)
         BOTH_BACKENDS(an_overloaded_disk_is_spared_the_second_copy),
         BOTH_BACKENDS(only_an_overload_that_returns_at_once_has_a_lasting_effect),
         BOTH_BACKENDS(only_a_slow_journal_beside_lagging_write_back_is_an_overload),
+        BOTH_BACKENDS(pauses_of_the_process_are_no_overload),
         BOTH_BACKENDS(queued_appends_return_to_the_journal_after_an_overload),
         BOTH_BACKENDS(small_appends_pass_what_the_journal_would_carry),
         BOTH_BACKENDS(small_appends_find_room_beside_large_ones),
