@@ -64,6 +64,7 @@ static struct client_call *sink_request(struct copy_sink *sink, int32_t first, i
     struct ctl *ctl = target->ctl;
     struct produce_request_topic *topic = ctl_items(ctl, 1, produce_request_topic);
     topic->name = text_of(target->name);
+    topic->topic_id = target->id; /* an address or a name may meanwhile belong to another topic */
     topic->partitions = ctl_items(ctl, n_sealed, produce_request_partition);
     for (int32_t i = first; i < target->layout.n_partitions; i++) {
         if (sink->batches[i].is_due && target_leader(target, i) == target_leader(target, first)) {
@@ -82,7 +83,7 @@ static struct client_call *sink_request(struct copy_sink *sink, int32_t first, i
     struct client_call *call = ctl_items(ctl, 1, client_call);
     call->api = &wire_produce;
     call->request = request;
-    call->max_version = SINK_PRODUCE_VERSION;
+    call->max_version = uuid_is_zero(&target->id) ? SINK_PRODUCE_VERSION : 0;
     call->node = target_leader(target, first);
     call->arena = &ctl->admin.responses;
     client_begin(ctl->admin.client, call);
