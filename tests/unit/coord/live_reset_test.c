@@ -18,10 +18,9 @@ struct sender {
 
 static const char *refusal;
 
-static enum kafka_error send_commit(struct sender from, int64_t offset, bool in_txn)
+static enum kafka_error send_offsets(struct sender from, const struct group_offset *to, size_t n,
+                                     bool in_txn, int16_t *errors)
 {
-    const struct group_offset to = { text_of("t"), topic_id(0), 0, offset, -1, TEXT_NULL };
-    int16_t error;
     const struct group_commit c = { .group_id = G,
                                     .member_id = from.id,
                                     .generation = from.generation,
@@ -29,10 +28,17 @@ static enum kafka_error send_commit(struct sender from, int64_t offset, bool in_
                                     .producer_id = 7,
                                     .version = in_txn ? 3 : 9,
                                     .retention_ms = -1,
-                                    .offsets = &to,
-                                    .errors = &error,
-                                    .n = 1 };
-    enum kafka_error result = groups_commit(fx.groups, &c);
+                                    .offsets = to,
+                                    .errors = errors,
+                                    .n = n };
+    return groups_commit(fx.groups, &c);
+}
+
+static enum kafka_error send_commit(struct sender from, int64_t offset, bool in_txn)
+{
+    const struct group_offset to = { text_of("t"), topic_id(0), 0, offset, -1, TEXT_NULL };
+    int16_t error;
+    enum kafka_error result = send_offsets(from, &to, 1, in_txn, &error);
     return result != KAFKA_NONE ? result : error;
 }
 
@@ -245,19 +251,9 @@ static int commit_two(struct sender from, int64_t offset, bool in_txn)
     const struct group_offset to[] = { { text_of("t"), topic_id(0), 0, offset, -1, TEXT_NULL },
                                        { text_of("t"), topic_id(0), 2, offset, -1, TEXT_NULL } };
     int16_t errors[2];
-    const struct group_commit c = { .group_id = G,
-                                    .member_id = from.id,
-                                    .generation = from.generation,
-                                    .in_txn = in_txn,
-                                    .producer_id = 7,
-                                    .version = in_txn ? 3 : 9,
-                                    .retention_ms = -1,
-                                    .offsets = to,
-                                    .errors = errors,
-                                    .n = 2 };
     size_t n_records = fx.n_records;
     int mask = 0;
-    if (groups_commit(fx.groups, &c) == KAFKA_NONE) {
+    if (send_offsets(from, to, countof(to), in_txn, errors) == KAFKA_NONE) {
         mask = (errors[0] == KAFKA_NONE ? 1 : 0) | (errors[1] == KAFKA_NONE ? 4 : 0);
     }
     assert_int_equal(fx.n_records - n_records, __builtin_popcount((unsigned)mask));
