@@ -1,9 +1,10 @@
 /* A voter's feed to an observer: a snapshot of the image, then each entry as it is applied here.
  *
- * Recent entries are kept, so an observer whose link broke briefly resumes where it was. One that
- * is new or further behind gets a snapshot in chunks, then the entries applied meanwhile. All
- * entries of a turn leave in one frame. Periodically the image's hash is sent, since images at the
- * same index must be equal.
+ * Recent entries are kept, so an observer whose link broke briefly resumes where it was, and so
+ * does a voter that has just lost its vote. An observer that is new or further behind gets a
+ * snapshot in chunks, then the entries applied meanwhile. A snapshot closes its clients'
+ * connections (broker/fencing.c). All entries of a turn leave in one frame. Periodically the
+ * image's hash is sent, since images at the same index must be equal.
  *
  * What can go wrong: an observer is slow, and the feed pauses until its link has drained. An
  * observer comes from another lineage, from before the metadata was recovered or lost: this image
@@ -20,6 +21,7 @@ enum {
     FEED_KEEPALIVE_MS = 100,
     RECENT_ENTRIES_MAX = 8192,
     RECENT_BYTES_MAX = 16 << 20,
+    RECENT_DIVISOR_FOR_VOTERS = 16, /* divides both limits while all nodes vote */
 };
 
 struct meta_feed {
@@ -59,14 +61,13 @@ static void recent_drop(struct recent_entries *h, size_t n)
 void meta_feeds_note(struct meta *meta, uint64_t index, struct bytes entry)
 {
     struct recent_entries *h = &meta->feeds.recent;
-    if (meta->peers.n == meta->peers.n_voters && list_empty(&meta->feeds.list)) {
-        return;
-    }
+    bool has_observers = meta->peers.n > meta->peers.n_voters || !list_empty(&meta->feeds.list);
+    size_t divisor = has_observers ? 1 : RECENT_DIVISOR_FOR_VOTERS;
     if (index != h->first + h->n) {
         recent_drop(h, h->n);
         h->first = index;
     }
-    if (h->n == RECENT_ENTRIES_MAX || h->bytes > RECENT_BYTES_MAX) {
+    if (h->n >= RECENT_ENTRIES_MAX / divisor || h->bytes > RECENT_BYTES_MAX / divisor) {
         recent_drop(h, h->n / 2 + 1);
     }
     struct blob *blob = entry.len > 0 ? blob_new(entry.len) : NULL;

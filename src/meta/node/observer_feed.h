@@ -47,7 +47,7 @@ struct observer_feeds {
 void meta_feeds_init(struct meta *meta);
 void meta_feeds_release(struct meta *meta);
 
-/* Keeps an applied entry, if there may be observers that need it. */
+/* Keeps an applied entry for the observers, and for voters that become observers. */
 void meta_feeds_note(struct meta *meta, uint64_t index, struct bytes entry);
 
 /* Sends new entries to all observers. */

@@ -195,6 +195,43 @@ static void a_dead_voter_that_is_removed_loses_its_vote_at_once(void **state)
     assert_equal_images(k);
 }
 
+static bool two_nodes_vote(struct cluster *k)
+{
+    struct meta_quorum q;
+    meta_quorum(k->nodes[leader_of(k)].c.meta, &q);
+    return q.n_voters == 2;
+}
+
+/* A snapshot would make the broker close its clients' connections, including the connection that
+ * has asked for the drain. */
+static void a_drained_voter_gets_the_entries_that_it_missed(void **state)
+{
+    struct cluster *k = *state;
+    k->session_ms = 300;
+    k->may_vote = true;
+    form(k);
+    assert_equal_images(k);
+    unsigned leader = leader_of(k), drained = (leader + 1) % NODES;
+    char *id = mem_sprintf("%d", (int)IDS[drained]);
+    struct meta_change_configs_request_change duty = { .name = text_of("chronik.duty"),
+                                                       .value = text_of("draining") };
+    struct meta_change_configs_request_resource broker = {
+        .type = IMAGE_BROKER, .name = text_of(id), .changes = &duty, .n_changes = 1
+    };
+    const struct meta_change_configs_request request = { .resources = &broker, .n_resources = 1 };
+    k->cut[drained] = true;
+    meta_change_configs(k->nodes[leader].c.meta, &request, deadline(k), answered,
+                        new_answer(k, META_CHANGE_CONFIGS));
+    assert_true(run_until(k, all_answered));
+    forget_answers();
+    free(id);
+    assert_true(run_until(k, two_nodes_vote));
+    k->cut[drained] = false;
+    assert_true(run_until(k, the_dead_one_waits_again));
+    assert_equal_images(k);
+    assert_int_equal(k->feeding.n_pieces, 0);
+}
+
 /* It may be the controller by now, and the only node that can tell what happened. */
 static void a_new_node_may_dial_one_that_was_away(void **state)
 {
@@ -221,6 +258,7 @@ int main(void)
         WITH_CLUSTER(a_voter_that_comes_back_with_a_higher_term_has_none_either),
         WITH_CLUSTER(the_new_voter_counts),
         WITH_CLUSTER(a_dead_voter_that_is_removed_loses_its_vote_at_once),
+        WITH_CLUSTER(a_drained_voter_gets_the_entries_that_it_missed),
         WITH_CLUSTER(a_new_node_may_dial_one_that_was_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
