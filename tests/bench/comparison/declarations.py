@@ -32,7 +32,7 @@ class Workload(typing.NamedTuple):
     function: typing.Callable
     figures: tuple = THROUGHPUT
     needs_new_broker: bool = False  # With a setup, this repeats the setup in each run.
-    restarts_broker: bool = False  # Such turns come last: a restarted node extends its journal.
+    restarts_broker: bool = False  # Such turns share no broker with other workloads.
     with_kafka: bool = True
     nodes: int = 1
     setup: typing.Callable = None

@@ -60,8 +60,11 @@ def warm_up(o, rig, running, workloads):
                     WORKLOADS[workload].function)
 
 
-def measure_disk(o, rig, disk, nodes, results):
-    turns = [turn for turn in results.missing_turns(o, disk) if WORKLOADS[turn[1]].nodes == nodes]
+def measure_disk(o, rig, disk, nodes, restarts, results):
+    """The workloads that restart their broker get brokers of their own, and newly touched memory.
+    A restart would slow chronikd's next writes, and earlier writes would slow Kafka's reads."""
+    turns = [turn for turn in results.missing_turns(o, disk)
+             if (WORKLOADS[turn[1]].nodes, WORKLOADS[turn[1]].restarts_broker) == (nodes, restarts)]
     if not turns:
         return
     with contextlib.ExitStack() as stack:
@@ -78,7 +81,7 @@ def measure_disk(o, rig, disk, nodes, results):
                 list(dict.fromkeys(WARM_UP_WITH.get(name, name) for _, name, _ in warm)))
         if o.pretouch_gb:
             stack.enter_context(reserve_memory(o.pretouch_gb))
-        for run, workload, name in sorted(turns, key=lambda t: WORKLOADS[t[1]].restarts_broker):
+        for run, workload, name in turns:
             chosen = WORKLOADS[workload]
             with (rig.started(PROCESSES[name], disks) if chosen.needs_new_broker else
                   contextlib.nullcontext(running[PROCESSES[name]])) as broker:
@@ -93,8 +96,8 @@ def measure(o, results):
     """The brokers stay warm for all turns on a disk, so the first failure ends the measurement."""
     with tempfile.TemporaryDirectory(prefix="compare.", dir=o.dir) as work, \
             Rig(o, pathlib.Path(work)) as rig:
-        for nodes, disk in itertools.product((3, 1), report.DISKS):
-            measure_disk(o, rig, disk, nodes, results)
+        for restarts, nodes, disk in itertools.product((True, False), (3, 1), report.DISKS):
+            measure_disk(o, rig, disk, nodes, restarts, results)
     return []
 
 
