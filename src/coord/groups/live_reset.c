@@ -256,7 +256,8 @@ enum kafka_error groups_reset_live(struct groups *groups, struct live_reset *res
     for (size_t i = 0; i < commit->n; i++) {
         if (!reset->may_rewind[i] && live_reset_rewinds(group, &commit->offsets[i])) {
             reset->refusal = "the group has meanwhile committed a higher offset, or has one in an "
-                             "open transaction: repeat the command to get a new plan";
+                             "open transaction: the move may be done or unnecessary, so check "
+                             "chronikctl group describe first";
             return KAFKA_OFFSET_OUT_OF_RANGE;
         }
     }
