@@ -79,6 +79,11 @@ void meta_feeds_note(struct meta *meta, uint64_t index, struct bytes entry)
     h->bytes += entry.len;
 }
 
+void meta_feeds_forget(struct meta *meta)
+{
+    recent_drop(&meta->feeds.recent, meta->feeds.recent.n);
+}
+
 static bool recent_has(const struct recent_entries *h, uint64_t index)
 {
     return index >= h->first && index < h->first + h->n;
@@ -279,7 +284,7 @@ void meta_feeds_init(struct meta *meta)
 void meta_feeds_release(struct meta *meta)
 {
     timer_cancel(&meta->feeds.check);
-    recent_drop(&meta->feeds.recent, meta->feeds.recent.n);
+    meta_feeds_forget(meta);
     free(meta->feeds.recent.entries);
 }
 

@@ -50,6 +50,9 @@ void meta_feeds_release(struct meta *meta);
 /* Keeps an applied entry for the observers, and for voters that become observers. */
 void meta_feeds_note(struct meta *meta, uint64_t index, struct bytes entry);
 
+/* Drops the kept entries, which need not lead to an image that comes from a snapshot. */
+void meta_feeds_forget(struct meta *meta);
+
 /* Sends new entries to all observers. */
 void meta_feeds_work(struct meta *meta);
 
