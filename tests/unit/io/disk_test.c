@@ -315,6 +315,23 @@ static void a_read_may_go_past_the_page_cache(void **state)
     free(path);
 }
 
+/* No machine makes 16,384 reads within DISK_STRIDES_NS. */
+static void a_long_read_ends_after_some_strides(void **state)
+{
+    struct disk_case *c = case_of(state);
+    enum { LEN = 16384 * FILE_BLOCK };
+    char *path = in(c, "a");
+    uint8_t *back = mem_alloc_aligned(FILE_BLOCK, LEN);
+    struct file *file = NULL;
+    assert_int_equal(AWAIT(c, disk_open, path, FILE_READ | FILE_WRITE | FILE_CREATE, &file), 0);
+    assert_int_equal(truncate(path, LEN), 0);
+    int64_t got = AWAIT(c, disk_read_past_cache, file, back, LEN, FILE_BLOCK, 0);
+    assert_in_range(got, FILE_BLOCK, LEN - FILE_BLOCK);
+    disk_close(c->loop, file);
+    free(back);
+    free(path);
+}
+
 /* What the disk has moved on behalf of this thread. */
 static uint64_t moved_by_this_thread(void)
 {
@@ -792,6 +809,7 @@ static const struct backend_test TESTS[] = {
     BACKEND_TEST(a_short_write_goes_on),
     BACKEND_TEST(a_write_may_go_past_the_page_cache),
     BACKEND_TEST(a_read_may_go_past_the_page_cache),
+    BACKEND_TEST(a_long_read_ends_after_some_strides),
     BACKEND_TEST(the_loops_thread_leaves_every_transfer_to_others),
     BACKEND_TEST(an_open_waits_for_a_descriptor),
     BACKEND_TEST(a_job_waits_for_a_descriptor),
