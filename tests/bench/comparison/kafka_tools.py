@@ -49,9 +49,10 @@ def receive(turn, topic, records):
     return turn.timed(run)
 
 
-def ready_topic(turn, partitions):
-    """Returns a topic whose partitions have all had a record."""
-    topic = turn.topic(partitions)
+def ready_topic(turn, partitions, syncs=True):
+    """Returns a topic whose partitions have all had a record. With Kafka, a producer's first batch
+    can otherwise expire, if the batch arrives before its partition has a leader."""
+    topic = turn.topic(partitions, syncs=syncs)
     turn.java("produce", topic=topic, partitions=partitions, records=0)
     return topic
 
@@ -79,11 +80,11 @@ def throttled(turn, **arguments):
 
 
 def read(turn, partitions=1, from_disk=True, beside_producer=False):
-    topic, records = turn.topic(partitions, syncs=False), turn.records(2000)
+    topic, records = ready_topic(turn, partitions, syncs=False), turn.records(2000)
     send(turn, topic, records, LARGE)
     turn.broker.forget_tails()
     # A restarted node makes a new journal, and goes on extending it for some seconds.
-    send(turn, turn.topic(syncs=False), turn.records(100))
+    send(turn, ready_topic(turn, 1, syncs=False), turn.records(100))
     time.sleep(4 * beside_producer)
     turn.settle()
     if from_disk:
