@@ -151,17 +151,26 @@ static int64_t kept_dir_ends_ms(struct replicas *r, const struct stray_dir *dir)
 /* ---- holds --------------------------------------------------------------------------------------
  *
  * A source has one lease, which names the restore that has renewed it last. Each renewal begins the
- * grace period anew. A lease without a target serves a restore that has no topic yet. */
+ * grace period anew. A lease without a target serves a restore that has no topic yet. A lease that
+ * has displaced another restore's lease lasts its full length, whatever becomes of its target. */
+
+static bool kept_hold_lasts(struct replicas *r, int64_t since_ms, int64_t length_ms)
+{
+    int64_t ends_ms = kept_period_ends_ms(r, since_ms, length_ms);
+    return since_ms > 0 &&
+           (r->trusted_clock == NULL || trusted_clock_ms(r->trusted_clock) < ends_ms);
+}
 
 bool kept_hold_is_active(struct replicas *r, const struct stray_hold *hold, int64_t period_ms)
 {
     const struct image *image = meta_image(r->meta);
     bool has_target = !uuid_is_zero(&hold->target);
-    bool is_long = has_target && image_level(image) < LEVEL_OF_KEPT_LIMIT;
-    int64_t length_ms = max_i64(STRAY_HOLD_MS, is_long ? period_ms : 0);
-    int64_t ends_ms = kept_period_ends_ms(r, hold->renewed_ms, length_ms);
-    if (hold->renewed_ms <= 0 ||
-        (r->trusted_clock != NULL && trusted_clock_ms(r->trusted_clock) >= ends_ms)) {
+    int64_t length_ms =
+        max_i64(STRAY_HOLD_MS, image_level(image) < LEVEL_OF_KEPT_LIMIT ? period_ms : 0);
+    if (kept_hold_lasts(r, hold->displaced_ms, length_ms)) {
+        return true;
+    }
+    if (!kept_hold_lasts(r, hold->renewed_ms, has_target ? length_ms : STRAY_HOLD_MS)) {
         return false;
     }
     const struct image_topic *target = image_topic_by_id(image, &hold->target);
@@ -187,11 +196,22 @@ static bool kept_policy_is_held(struct grace_policy *policy, const struct stray_
     return kept_hold_is_active(r, &dir->hold, kept_period_ends_ms(r, 0, dir->terms.delay_ms));
 }
 
+struct stray_hold kept_renew_hold(struct replicas *r, const struct stray_dir *dir,
+                                  const struct uuid *target)
+{
+    const struct image_topic *holder = kept_dir_holder(r, dir);
+    bool displaces = holder != NULL && !uuid_equal(&holder->id, target);
+    int64_t now_ms = kept_now_ms(r);
+    int64_t displaced_ms = displaces ? now_ms : min_i64(dir->hold.displaced_ms, now_ms);
+    return (struct stray_hold){ *target, now_ms, displaced_ms };
+}
+
 const struct image_topic *kept_dir_holder(struct replicas *r, const struct stray_dir *dir)
 {
-    return kept_policy_is_held(&r->kept_logs.policy, dir)
-               ? image_topic_by_id(meta_image(r->meta), &dir->hold.target)
-               : NULL;
+    const struct image_topic *target = image_topic_by_id(meta_image(r->meta), &dir->hold.target);
+    bool is_holder = target != NULL && image_topic_is_being_restored(target) &&
+                     kept_policy_is_held(&r->kept_logs.policy, dir);
+    return is_holder ? target : NULL;
 }
 
 static int64_t kept_policy_ends_ms(struct grace_policy *policy, const struct stray_dir *dir)

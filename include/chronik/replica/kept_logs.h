@@ -40,6 +40,10 @@ bool kept_hold_is_active(struct replicas *r, const struct stray_hold *hold, int6
 /* Returns the wall clock time at which the hold has last begun the grace period anew, or 0. */
 int64_t kept_hold_since_ms(const struct replicas *r, const struct stray_hold *hold);
 
+/* Returns the directory's hold after a renewal by the restore into `target`. */
+struct stray_hold kept_renew_hold(struct replicas *r, const struct stray_dir *dir,
+                                  const struct uuid *target);
+
 /* Returns a topic whose unfinished restore holds the directory, or NULL. */
 const struct image_topic *kept_dir_holder(struct replicas *r, const struct stray_dir *dir);
 

@@ -27,8 +27,9 @@ struct stray_terms {
 
 /* The lease of the latest restore on a source. The policy (grace.h) decides how long it lasts. */
 struct stray_hold {
-    struct uuid target; /* the topic that gets the copy; zero: no topic is recorded */
-    int64_t renewed_ms; /* wall clock time of the restore's last sign of life; 0: no hold */
+    struct uuid target;   /* the topic that gets the copy; zero: no topic is recorded */
+    int64_t renewed_ms;   /* wall clock time of the restore's last sign of life; 0: no hold */
+    int64_t displaced_ms; /* when it last replaced the active hold of another restore; 0: never */
 };
 
 struct stray_dir {

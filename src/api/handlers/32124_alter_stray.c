@@ -170,7 +170,7 @@ static void alter_stray_hold(struct request *request, struct store *store,
         alter_stray_held(request, kept_range_hold(alter_stray_find_range(request)) ? 0 : -EIO);
         return;
     }
-    const struct stray_hold hold = { holder, kept_now_ms(request->api->replicas) };
+    const struct stray_hold hold = kept_renew_hold(request->api->replicas, dir, &holder);
     int error = stray_dir_hold(store, dir, hold, alter_stray_held, request);
     if (error != -EINPROGRESS) {
         alter_stray_held(request, error);

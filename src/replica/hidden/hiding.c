@@ -486,15 +486,19 @@ bool hidden_drop(struct partition *p, int64_t end)
     return hidden->released >= end;
 }
 
-/* Another restore's young hold counts too, or two restores could displace each other for ever. */
+/* The metadata has one hold, so two restores share a hold without a target. Another restore's young
+ * hold counts too, or two restores could displace each other for ever. */
 bool hidden_hold(struct partition *p, const struct uuid *target)
 {
     const struct image_hidden *hidden = hiding_metadata(p);
     int64_t now_ms = kept_now_ms(p->replicas);
     bool is_held = hidden_is_held(p) && now_ms - hidden->held_ms < HIDING_RENEWAL_MS;
-    if (hidden->n_steps > 0 && p->log != NULL &&
-        !(is_held && uuid_equal(&hidden->holder, target)) && hiding_of(p)->hold.renewed_ms == 0) {
-        p->hiding->hold = (struct stray_hold){ *target, max_i64(now_ms, hidden->held_ms + 1) };
+    bool is_shared =
+        hidden_is_held(p) && !uuid_is_zero(&hidden->holder) && !uuid_equal(&hidden->holder, target);
+    if (hidden->n_steps > 0 && p->log != NULL && (!is_held || is_shared) &&
+        hiding_of(p)->hold.renewed_ms == 0) {
+        p->hiding->hold = (struct stray_hold){ .target = is_shared ? UUID_ZERO : *target,
+                                               .renewed_ms = max_i64(now_ms, hidden->held_ms + 1) };
         hiding_wake(p->hiding);
     }
     return is_held;

@@ -20,8 +20,9 @@
  * only under the name in the note. Other logs may have another name, since recovery completes an
  * interrupted removal under a new name.
  *
- * The file chronik-held has a struct stray_hold: the target's id, a space and the time. Release 1.2
- * wrote up to four such lines, of which the latest counts. The file stays when the restore ends.
+ * The file chronik-held has a struct stray_hold, in lines of an id, a space and a time: first the
+ * displacement with a zero id, and then the target's renewal. Release 1.2 wrote up to four lines,
+ * so the latest two times count. The file stays when the restore ends.
  *
  * Any file may be damaged or missing; what can be read is used. */
 #include "storage/internal.h"
@@ -233,6 +234,7 @@ int stray_write_hold(const char *path, const struct stray_hold *hold)
 {
     char id[UUID_TEXT_LEN + 1], *file = mem_sprintf("%s/" STRAY_HOLD, path);
     struct buf content = { 0 };
+    buf_printf(&content, "%s %" PRId64 "\n", uuid_format(&UUID_ZERO, id), hold->displaced_ms);
     buf_printf(&content, "%s %" PRId64 "\n", uuid_format(&hold->target, id), hold->renewed_ms);
     int error = file_replace(file, buf_bytes(&content));
     buf_release(&content);
@@ -243,14 +245,20 @@ int stray_write_hold(const char *path, const struct stray_hold *hold)
 static void stray_read_hold(struct stray_dir *dir)
 {
     char *file = mem_sprintf("%s/" STRAY_HOLD, dir->path);
+    struct stray_hold *hold = &dir->hold;
     struct buf content = { 0 };
     file_load(file, KIB(1), &content);
     for (struct text rest = text_part((char *)content.data, content.len); rest.len > 0;) {
         struct text line = text_cut(&rest, '\n');
-        struct stray_hold hold;
-        if (uuid_parse(text_cut(&line, ' '), &hold.target) && text_to_i64(line, &hold.renewed_ms) &&
-            hold.renewed_ms > dir->hold.renewed_ms) {
-            dir->hold = hold;
+        struct uuid target;
+        int64_t ms;
+        if (!uuid_parse(text_cut(&line, ' '), &target) || !text_to_i64(line, &ms)) {
+            continue;
+        }
+        hold->displaced_ms = max_i64(hold->displaced_ms, min_i64(ms, hold->renewed_ms));
+        if (ms >= hold->renewed_ms) {
+            hold->target = target;
+            hold->renewed_ms = ms;
         }
     }
     buf_release(&content);

@@ -275,6 +275,22 @@ static void held_records_do_not_give_up_their_space(void **state)
     assert_starts(0, 8);
 }
 
+static void two_restores_share_a_hold_without_a_target(void **state)
+{
+    const struct uuid second = { { 99 } };
+    (void)state;
+    trim(1, 6);
+    struct image_topic *first = (struct image_topic *)image_topic(fx.image, text_of("t"));
+    first->restored_from = second;
+    assert_false(hidden_hold(partition_at(&fx, 1), &first->id));
+    grant(1);
+    assert_true(hidden_hold(partition_at(&fx, 1), &second));
+    grant(1);
+    assert_true(uuid_is_zero(&image_hidden_of(partition_metadata(partition_at(&fx, 1)))->holder));
+    assert_true(hidden_hold(partition_at(&fx, 1), &second));
+    assert_false(has_proposed(1));
+}
+
 static void steps_are_bounded_and_keep_their_times(void **state)
 {
     (void)state;
@@ -337,6 +353,7 @@ int main(void)
         WITH_RECORDS(an_undo_leaves_out_what_retention_would_remove),
         WITH_RECORDS(a_follower_releases_only_the_space_that_it_needs),
         WITH_RECORDS(held_records_do_not_give_up_their_space),
+        WITH_RECORDS(two_restores_share_a_hold_without_a_target),
         cmocka_unit_test(steps_are_bounded_and_keep_their_times),
         cmocka_unit_test(steps_keep_their_first_times),
     };

@@ -187,7 +187,7 @@ static bool hold_protects_stray(struct uuid target)
 {
     struct replicas *r = &fx.nodes[2].replicas;
     const struct stray_dir dir = { .terms = { .kind = STRAY_KIND_SET_ASIDE, .delay_ms = -1 },
-                                   .hold = { target, kept_now_ms(r) } };
+                                   .hold = { .target = target, .renewed_ms = kept_now_ms(r) } };
     return r->kept_logs.policy.is_held(&r->kept_logs.policy, &dir);
 }
 
