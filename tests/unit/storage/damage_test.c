@@ -792,11 +792,6 @@ static void a_read_that_fails_once_behind_the_checkpoint_cuts_nothing_off(void *
     damage_case_release(&s);
 }
 
-static bool checkpoint_is_over(struct fixture *fx)
-{
-    return fx->store->checkpoints.running == NULL;
-}
-
 /* The checkpoint knows a log whose beginning is still in the journal. */
 static void a_read_that_fails_once_behind_a_log_made_during_a_checkpoint_is_harmless(void **state)
 {

@@ -454,11 +454,6 @@ static bool cut_is_durable(struct fixture *fx)
     return journal_durable_lsn(fx->store->journal) >= log_last_segment(fx->log)->begun_lsn;
 }
 
-static bool is_saved(struct fixture *fx)
-{
-    return fx->store->checkpoints.running == NULL;
-}
-
 /* Until it knows the segment, the journal carries everything: a second one would only cost. */
 static void one_checkpoint_is_enough_for_a_new_segment(void **state)
 {
@@ -476,7 +471,7 @@ static void one_checkpoint_is_enough_for_a_new_segment(void **state)
     timer_cancel(&fx->store->direct.timeout); /* the append does not wait for the checkpoint */
     assert_int_equal(fixture_append(fx, fx->log, first, RECORDS, LEN), 0);
     assert_false(fx->store->checkpoints.requested_soon);
-    fixture_run(fx, is_saved);
+    fixture_run(fx, checkpoint_is_over);
     append_rounds(fx, first + RECORDS);
     assert_false(fx->store->checkpoints.requested_soon);
     assert_true(fx->store->stats.direct_bytes > 0);
@@ -500,7 +495,7 @@ static void cut_and_crash(struct fixture *fx, bool known)
     }
     if (known) {
         checkpoint_start(fx->store);
-        fixture_run(fx, is_saved);
+        fixture_run(fx, checkpoint_is_over);
     }
     assert_int_equal(log_truncate(fx->log, 1 + RECORDS + RECORDS / 2, fixture_done, fx), 0);
     fixture_run(fx, cut_is_durable);

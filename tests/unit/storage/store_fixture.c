@@ -2,6 +2,7 @@
 #include "store_fixture.h"
 
 #include "dump_fixture.h"
+#include "storage/internal.h"
 
 /* ---- events -----------------------------------------------------------------------------------*/
 
@@ -109,6 +110,11 @@ void fixture_run_ms(struct fixture *fx, uint64_t ms)
 static bool is_durable(struct fixture *fx)
 {
     return log_durable_end(fx->watched) >= fx->want || fx->failed;
+}
+
+bool checkpoint_is_over(struct fixture *fx)
+{
+    return fx->store->checkpoints.running == NULL;
 }
 
 void fixture_run_durable(struct fixture *fx, struct log *log)

@@ -78,6 +78,7 @@ void fixture_compact(struct fixture *fx);
 void fixture_run(struct fixture *fx, bool (*until)(struct fixture *fx));
 void fixture_run_ms(struct fixture *fx, uint64_t ms);
 void fixture_run_durable(struct fixture *fx, struct log *log);
+bool checkpoint_is_over(struct fixture *fx);
 
 /* For `done` callbacks: sets fx->done. */
 void fixture_done(void *arg, int error);

@@ -41,9 +41,4 @@ static inline void drop_later(struct fixture *fx, int64_t delay_ms)
     log_configure(fx->log, &config);
 }
 
-static inline bool checkpoint_is_over(struct fixture *fx)
-{
-    return fx->store->checkpoints.running == NULL;
-}
-
 #endif

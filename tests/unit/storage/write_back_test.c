@@ -95,11 +95,6 @@ static void a_checkpoint_releases_chunks_before_the_journal_grows(void **state)
     fixture_close(fx);
 }
 
-static bool checkpoint_has_ended(struct fixture *fx)
-{
-    return fx->store->checkpoints.running == NULL;
-}
-
 /* Each checkpoint syncs every changed log, so a lasting load deserves a large journal. On a fast
  * machine, the journal would also grow during checkpoints and in the pauses between them. */
 static void the_journal_grows_with_the_bytes_that_it_has_carried(void **state)
@@ -110,7 +105,7 @@ static void the_journal_grows_with_the_bytes_that_it_has_carried(void **state)
     for (int i = 0; i < 160; i++) {
         fx->store->checkpoints.began_ns = fx->store->checkpoints.next_ns = 0;
         append_megabytes(fx, 1);
-        fixture_run(fx, checkpoint_has_ended);
+        fixture_run(fx, checkpoint_is_over);
     }
     const struct journal_stats *stats = journal_stats(fx->store->journal);
     assert_in_range(stats->chunk_bytes, stats->bytes / 5, stats->bytes / 2);
