@@ -2,14 +2,17 @@
  * the loop, or the broker's own background work has. */
 #include <chronik/api/api.h>
 #include <inttypes.h>
-#include <stdio.h>
+#include <string.h>
 
 enum {
     LONG_MS = 100,   /* a turn this slow is logged */
     REQUEST_MS = 10, /* a request this slow may be named as the cause */
     LOG_AGAIN_S = 60,
+    CLIENT_ID_SHOWN = 60,
 };
 
+/* This function must stay cheap. Under callgrind, the request that writes a profile sometimes is
+ * slow, and tests/bench/instructions then adds this work to the next request's count. */
 void turn_watch_note(struct turn_watch *watch, const struct request *request, uint64_t ns)
 {
     struct text id = request->header.client_id;
@@ -19,7 +22,9 @@ void turn_watch_note(struct turn_watch *watch, const struct request *request, ui
     watch->longest_ns = ns;
     watch->key = request->header.api_key;
     watch->client = request->address;
-    snprintf(watch->client_id, sizeof watch->client_id, "%.*s", (int)min_u64(id.len, 60), id.data);
+    size_t len = min_u64(id.len, CLIENT_ID_SHOWN);
+    memcpy(watch->client_id, len > 0 ? id.data : "", len);
+    watch->client_id[len] = '\0';
 }
 
 void turn_watch_end(struct turn_watch *watch, uint64_t ns)
