@@ -105,6 +105,9 @@ def member(group, topic, assignor, instance):
                       session_timeout_ms=6000, heartbeat_interval_ms=300,
                       partition_assignment_strategy=[strategy])
     client.subscribe([topic], listener=Listener())
+    # Otherwise a consumer can stop after its first join: see docs/operate/clients.md.
+    while not client.partitions_for_topic(topic):
+        time.sleep(0.1)
     while not told_to_leave():
         got = client.poll(100)
         for messages in got.values():
