@@ -1,8 +1,8 @@
 /* The elector chooses the leader and the in-sync set of a partition when brokers come and go.
  *
- * It reads applied state only and runs on the controller only; its changes are conditional on the
- * leader epoch and partition epoch that it saw. The order of an election (KIP-966; rules 16 and 17
- * of docs/develop/durability.md):
+ * It runs on the controller only, and reads the applied image and what controller_elector() tells
+ * it about the nodes. Its changes are conditional on the leader epoch and partition epoch that it
+ * saw. The order of an election (KIP-966; rules 16 and 17 of docs/develop/durability.md):
  *
  *   1. the current leader, if it is in sync and serves
  *   2. the first replica, in order of preference, that is in sync and serves
