@@ -55,7 +55,7 @@ const char *meta_level_adds(int16_t level)
         [15] =
             "a full, slow or unreachable node is set aside, and its clients are served elsewhere",
         [16] = "a wrong retention or trim can be undone in place",
-        [17] = "kept data gives way when a disk is fuller than chronik.kept.disk.limit",
+        [17] = "kept data gives way above chronik.kept.disk.limit; running groups can be reset",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }
