@@ -149,8 +149,8 @@ int producers_save_packed(const char *dir, int64_t offset, struct bytes packed)
     return error;
 }
 
-/* On a full disk the snapshot is left out: checkpoints have the producers too, and only a
- * truncation would miss it. */
+/* On a full disk the snapshot is left out: checkpoints have the producers too, and a truncation
+ * takes them from memory. */
 static int save_restart(struct log_op_job *job)
 {
     int error = job->has_dir ? 0 : log_dir_make(job->dir, &job->topic_id, job->to_dir);
@@ -312,8 +312,9 @@ static int truncate_files(struct log_op_job *job)
         last->bytes = min_u64(last->bytes, job->position);
     }
     if (error == 0 && job->rebuild_producers) {
-        error = producers_rebuild(job->dir, job->files, job->n_files, job->begin, job->end,
-                                  job->seed, job->now_ms, &job->producers, &job->has_bad_crc);
+        error = producers_rebuild(job->dir, job->files, job->n_files, job->begin,
+                                  buf_bytes(&job->producers_files), job->end, job->seed,
+                                  job->now_ms, &job->producers, &job->has_bad_crc);
     }
     if (error == -EBADMSG) {
         job->damaged = true;
@@ -361,5 +362,9 @@ void log_op_job_run(struct job *job)
         op->error = save_restart(op);
     } else if (op->has_dir) {
         op->error = truncate_files(op);
+    } else if (op->producers_files.len > 0) { /* all local batches are in the tail */
+        op->producers = mem_alloc(sizeof *op->producers);
+        producers_init(op->producers, op->seed);
+        producers_unpack(op->producers, buf_bytes(&op->producers_files));
     }
 }

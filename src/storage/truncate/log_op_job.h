@@ -47,7 +47,7 @@ struct log_op_job {
 
     /* restart at `offset`; `to_dir` is for a directory that is in the way, `has_dir` is out */
     struct uuid topic_id;
-    struct buf producers_files; /* producers_pack() */
+    struct buf producers_files; /* producers_pack(); for a truncation, the state at `begin` */
 
     /* deletion */
     char *to_dir;

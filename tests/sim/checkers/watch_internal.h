@@ -119,6 +119,7 @@ struct watched {
         int64_t offset, leader_end; /* the highest ones, when local starts have risen */
         size_t n_leaders;
         bool is_inexact;
+        bool was_full; /* a replica's disk was full, so its local start may lack a snapshot */
     } seed;
     uint64_t purged_ns;
     bool is_compacted, was_off;

@@ -5,6 +5,7 @@
 #include "watch_internal.h"
 
 #include <chronik/storage/producers.h>
+#include <errno.h>
 #include <inttypes.h>
 
 #include "coord/shard.h"
@@ -95,6 +96,10 @@ static uint64_t hash_of(const struct producers *producers, int64_t log_start)
  * replica has these later ones; for ever, if they are lost. */
 static int64_t comparable_from(struct watched *w, struct replica_seen *r, const struct log *log)
 {
+    w->seed.was_full |= store_writable(log->store) == -ENOSPC;
+    if (w->seed.was_full && log->end < r->known_end && log->first < log->start) {
+        w->seed.is_inexact = true; /* the truncated batches have displaced others in memory */
+    }
     if (w->seed.n_leaders != w->n_leaders || log->end < r->known_end) {
         w->seed.is_inexact |= w->committed_end < w->seed.leader_end;
     }

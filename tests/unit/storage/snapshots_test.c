@@ -168,6 +168,45 @@ static void the_snapshot_at_the_start_outlives_a_crash(void **state)
     fixture_close(fx);
 }
 
+static void ignore_change(struct log_remote *remote)
+{
+    (void)remote;
+}
+
+/* A tiered log drops its local records without a snapshot if its disk is full. */
+static void truncate_above_a_start_without_snapshot(struct fixture *fx, bool has_dir)
+{
+    struct log_remote remote = { .changed = ignore_change };
+    fixture_open(fx);
+    log_set_remote(fx->log, &remote);
+    add_producers(fx, 3);
+    if (has_dir) {
+        checkpoint(fx);
+    }
+    assert_int_equal(log_move_start(fx->log, 3, fixture_done, fx), 0);
+    fixture_run_done(fx);
+    assert_int_equal(fixture_append_producer(fx, fx->log, 0, 1, 10, 2, 1), 0);
+    assert_int_equal(fixture_append_producer(fx, fx->log, 0, 1, 10, 7, 0), 0);
+    fixture_run_durable(fx, fx->log);
+
+    assert_true(fx->log->has_dir == has_dir && fx->log->snapshot < 0);
+    assert_int_equal(log_truncate(fx->log, 4, fixture_done, fx), 0);
+    fixture_run_done(fx);
+    expect_producers(fx, 3);
+    log_set_remote(fx->log, NULL);
+    fixture_close(fx);
+}
+
+static void a_truncation_keeps_the_producers_below_the_local_start(void **state)
+{
+    truncate_above_a_start_without_snapshot(*state, true);
+}
+
+static void a_truncation_keeps_those_producers_in_a_log_without_files(void **state)
+{
+    truncate_above_a_start_without_snapshot(*state, false);
+}
+
 /* Each clean stop writes a snapshot, and the start lies within a segment. */
 static void checkpoints_keep_two_snapshots_and_that_at_the_start(void **state)
 {
@@ -201,6 +240,8 @@ int main(void)
         BOTH_BACKENDS(a_small_write_costs_no_more_where_there_are_many_producers),
         BOTH_BACKENDS(producers_outlive_their_segments),
         BOTH_BACKENDS(the_snapshot_at_the_start_outlives_a_crash),
+        BOTH_BACKENDS(a_truncation_keeps_the_producers_below_the_local_start),
+        BOTH_BACKENDS(a_truncation_keeps_those_producers_in_a_log_without_files),
         BOTH_BACKENDS(checkpoints_keep_two_snapshots_and_that_at_the_start),
         BOTH_BACKENDS(a_store_stops_while_its_disk_is_full),
     };
