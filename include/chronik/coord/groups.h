@@ -39,6 +39,13 @@ uint64_t groups_hash(const void *state);
 /* The log of the groups, for coord_wait() before a reply. */
 struct coord_log *groups_log(struct groups *groups);
 
+/* Returns true if this result of a deletion needs coord_wait(). A client takes GROUP_ID_NOT_FOUND
+ * for the success of an earlier attempt, whose records may still be uncommitted. */
+static inline bool groups_deletion_waits(enum kafka_error error)
+{
+    return error == KAFKA_NONE || error == KAFKA_GROUP_ID_NOT_FOUND;
+}
+
 /* ---- members ----------------------------------------------------------------------------------*/
 
 /* A JoinGroup under way: may stay for a whole rebalance. Embedded by the handler. */

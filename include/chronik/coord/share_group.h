@@ -104,6 +104,7 @@ struct share_admin {
     /* private */
     struct list link;
     struct coord_wait wait;
+    enum kafka_error result; /* while it waits */
 };
 
 void share_admin_start(struct groups *groups, struct share_admin *admin);

@@ -64,9 +64,8 @@ static void delete_one(struct deletions *all, struct text id,
         audit_note_group(request, groups, id, &reply->error);
         error = groups_delete(groups, id);
     }
-    if (error != KAFKA_NONE) {
-        reply->error = (int16_t)error;
-    } else if (!coord_wait(groups_log(groups), &deletion->wait)) {
+    reply->error = (int16_t)error;
+    if (groups_deletion_waits(error) && !coord_wait(groups_log(groups), &deletion->wait)) {
         all->n_waiting++;
     }
 }

@@ -24,8 +24,10 @@ static void offset_delete_done(struct coord_wait *wait, enum kafka_error error)
 {
     struct offset_list *list = container_of(wait, struct offset_list, wait);
     struct offset_delete_response *out = list->request->reply;
-    out->error = (int16_t)error;
     if (error != KAFKA_NONE) {
+        out->error = (int16_t)error;
+    }
+    if (out->error != KAFKA_NONE) {
         out->n_topics = 0;
     }
     offset_list_answer(list, KAFKA_NONE);
@@ -53,7 +55,8 @@ void handle_offset_delete(struct request *request)
         audit_note_offsets(request, groups, in->group_id, list->offsets, list->to, list->n);
         error = groups_delete_offsets(groups, in->group_id, list->offsets, list->errors, list->n);
     }
-    if (error != KAFKA_NONE || coord_wait(groups_log(groups), &list->wait)) {
-        offset_delete_done(&list->wait, error);
+    out->error = (int16_t)error;
+    if (!groups_deletion_waits(error) || coord_wait(groups_log(groups), &list->wait)) {
+        offset_delete_done(&list->wait, KAFKA_NONE);
     }
 }

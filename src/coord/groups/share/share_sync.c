@@ -26,14 +26,15 @@ static const struct state SYNC_PHASES[] = {
 static void share_admin_committed(struct coord_wait *wait, enum kafka_error error)
 {
     struct share_admin *admin = container_of(wait, struct share_admin, wait);
-    admin->done(admin, error);
+    admin->done(admin, error != KAFKA_NONE ? error : admin->result);
 }
 
 static void share_admin_finish(struct share_admin *admin, struct groups *groups,
                                enum kafka_error error)
 {
     admin->wait.done = share_admin_committed;
-    if (error != KAFKA_NONE || coord_wait(groups->log, &admin->wait)) {
+    admin->result = error;
+    if (!groups_deletion_waits(error) || coord_wait(groups->log, &admin->wait)) {
         admin->done(admin, error);
     }
 }
@@ -437,7 +438,8 @@ void share_admin_start(struct groups *groups, struct share_admin *admin)
     if (error != KAFKA_NONE) {
         admin->done(admin, error);
     } else if (group == NULL || group->core.members.n > 0) {
-        admin->done(admin, group == NULL ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_NON_EMPTY_GROUP);
+        share_admin_finish(admin, groups,
+                           group == NULL ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_NON_EMPTY_GROUP);
     } else {
         if (admin->reservation != NULL && list_empty(admin->reservation)) {
             list_push_back(&group->sync.reservations, admin->reservation);
