@@ -46,6 +46,12 @@ MUTANTS = {
         "query->rest->is_retry = false;",
         "scripted", "leader_dies_during_a_subject_deletion",
     ),
+    "registry-accepts-a-late-write (G6)": (
+        "src/coord/registry/registry.c",
+        "in->leader_epoch >= 0 && in->leader_epoch < registry->log->epoch",
+        "in->leader_epoch < -1 && registry != NULL",
+        "scripted", "late_deletion_of_a_subject",
+    ),
     "registry-hides-a-soft-deleted-id (G3)": (
         "src/coord/registry/reads.c",
         "        if (contract_equal(&found->contract, &holder->contract) &&",

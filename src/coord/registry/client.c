@@ -32,6 +32,9 @@ static void query_call(struct registry_query *query, int32_t node)
 {
     struct coord_calls *calls = &query->coord->calls;
     if (query->rest != NULL) {
+        const struct image_topic *topic =
+            image_topic(meta_image(query->meta), text_of(registry_topic.name));
+        query->rest->leader_epoch = topic != NULL ? topic->partitions[0].leader_epoch : -1;
         coord_call(calls, &query->call, node, &coord_registry_rest, query->rest);
     } else {
         coord_call(calls, &query->call, node, &coord_registry_verify, query->verify);

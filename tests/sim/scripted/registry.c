@@ -64,6 +64,43 @@ static void leader_dies_during_a_subject_deletion(struct life *life)
     node_start(leader);
 }
 
+struct late_call {
+    struct coord_call call;
+    int32_t error; /* INT32_MAX: in progress */
+};
+
+static void late_call_answered(struct coord_call *call, const void *response)
+{
+    const struct registry_rest_response *in = response;
+    container_of(call, struct late_call, call)->error =
+        in != NULL ? in->error : KAFKA_REQUEST_TIMED_OUT;
+}
+
+/* The network has held an attempt of a deletion, which its sender has since repeated. The attempt
+ * arrives in a later leader epoch, after the subject was registered again. */
+static void late_deletion_of_a_subject(struct life *life)
+{
+    step_rest(&life->nodes[0], "POST", "/subjects/a/versions", SCHEMA);
+    struct node *former = node_in_role(life, "_schemas", PARTITION_LEADER);
+    struct node *sender = node_in_role(life, "_schemas", PARTITION_FOLLOWER);
+    const struct rest_call *deletion = step_call(sender, "DELETE", "/subjects/a", "");
+    AWAIT(deletion->status == 200);
+    step_stop(former);
+    step_rest(sender, "POST", "/subjects/a/versions", SCHEMA);
+
+    struct late_call *late = mem_alloc(sizeof *late);
+    *late = (struct late_call){ .call.done = late_call_answered, .error = INT32_MAX };
+    int32_t leader = node_in_role(life, "_schemas", PARTITION_LEADER)->id;
+    struct machine *was = machine_enter(&sender->machine);
+    coord_call(&sender->broker->coord.calls, &late->call, leader, &coord_registry_rest,
+               &deletion->request);
+    machine_leave(was);
+    AWAIT(late->error != INT32_MAX);
+    step_rest(sender, "GET", "/subjects/a/versions", "");
+    EXPECT(late->error == KAFKA_NOT_COORDINATOR);
+    node_start(former);
+}
+
 static void record_answered(void *arg, const void *response)
 {
     const struct produce_response *in = response;
@@ -113,5 +150,6 @@ const struct scenario REGISTRY_SCENARIOS[] = {
     { "record_of_a_deleted_schema", .run = record_of_a_deleted_schema },
     { "leader_dies_during_a_subject_deletion", .n_nodes = 3,
       .run = leader_dies_during_a_subject_deletion },
+    { "late_deletion_of_a_subject", .n_nodes = 3, .run = late_deletion_of_a_subject },
     { 0 },
 };
