@@ -321,6 +321,15 @@ static struct producer producer_below(const struct producer *p, int64_t offset,
     return below;
 }
 
+static void producers_add_copy(struct producers *to, struct producer p)
+{
+    struct producer *copy = producers_add(to, p.id);
+    p.node = copy->node;
+    p.changed = copy->changed;
+    p.holder = 0;
+    *copy = p;
+}
+
 void producers_copy_below(const struct producers *producers, int64_t offset, size_t max,
                           const struct producer_txn *spanning, size_t n_spanning,
                           struct producers *to)
@@ -329,14 +338,28 @@ void producers_copy_below(const struct producers *producers, int64_t offset, siz
         const struct producer *p = producers_of_node(node);
         struct producer below = producer_below(p, offset, spanning, n_spanning);
         if (below.n > 0 || below.txn_first_offset >= 0 || p->n == 0) {
-            struct producer *copy = producers_add(to, p->id);
-            below.node = copy->node;
-            below.changed = copy->changed;
-            below.holder = 0;
-            *copy = below;
+            producers_add_copy(to, below);
             producers_trim(to, max);
         }
     }
+}
+
+struct producers *producers_before(const struct producers *producers, int64_t offset)
+{
+    struct producers *before = NULL;
+    map_each (node, &producers->map) {
+        struct producer below = producer_below(producers_of_node(node), offset, NULL, 0);
+        if (below.n == 0 && below.txn_first_offset < 0) {
+            continue;
+        }
+        if (before == NULL) {
+            before = mem_alloc(sizeof *before);
+            producers_init(before, producers->seed);
+        }
+        below.marker_offset = below.marker_offset < offset ? below.marker_offset : -1;
+        producers_add_copy(before, below);
+    }
+    return before;
 }
 
 /* ---- batches ----------------------------------------------------------------------------------*/

@@ -13,6 +13,12 @@ MUTANTS = {
         "log_segment_end(log, i) <= log->end",
         "storage-clean_test", "only_what_is_committed_and_old_enough_is_compacted",
     ),
+    "truncation-forgets-producers-below-the-start (11)": (
+        "src/storage/truncate/log_op_job.c",
+        "job->begin > 0 && !has_usable_snapshot(log)",
+        "job->begin < 0 && !has_usable_snapshot(log)",
+        "storage-snapshots_test", "a_truncation_keeps_the_producers_below_the_local_start",
+    ),
     "duplicates-are-appended (11)": (
         "src/storage/producers.c",
         "        if (sent->last_sequence == last && first == b->base_sequence &&",

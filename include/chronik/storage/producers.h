@@ -189,6 +189,10 @@ void producers_copy_below(const struct producers *producers, int64_t offset, siz
                           const struct producer_txn *spanning, size_t n_spanning,
                           struct producers *to);
 
+/* Returns a new table with the remembered batches below `offset`, and with the transactions that
+ * began there and are still open. Returns NULL if there are none. */
+struct producers *producers_before(const struct producers *producers, int64_t offset);
+
 /* Returns how many producers have changed after `change`, at most `max`. */
 size_t producers_changed(const struct producers *producers, uint64_t change, size_t max);
 

@@ -15,9 +15,8 @@ static int producers_of_files(const struct recovery *r, struct log *log,
     for (uint32_t i = 0; i < log->n_segments; i++) {
         files[i] = (struct segment_file){ log->segments[i]->base, log->segments[i]->bytes };
     }
-    int error =
-        producers_rebuild(dir, files, log->n_segments, log_first_base(log), bytes_of(NULL, 0),
-                          log->end, r->store->seed, r->now_ms, ret_producers, &log->suspect);
+    int error = producers_rebuild(dir, files, log->n_segments, log_first_base(log), NULL, log->end,
+                                  r->store->seed, r->now_ms, ret_producers, &log->suspect);
     log->producers_new = true;
     free(files);
     free(dir);

@@ -337,16 +337,17 @@ static int apply_file(struct producers *producers, const char *dir, const struct
 }
 
 int producers_rebuild(const char *dir, const struct segment_file *files, size_t n, int64_t begin,
-                      struct bytes at_begin, int64_t end, uint64_t seed, int64_t now_ms,
+                      struct producers *at_begin, int64_t end, uint64_t seed, int64_t now_ms,
                       struct producers **ret_producers, bool *has_bad_crc)
 {
     struct producers *producers = scan_new_producers(seed);
     int64_t bare = -1;
     int error = 0;
     int64_t snapshot = load_newest(producers, dir, begin, end, files, n, &bare);
-    if (snapshot < 0) {
-        producers_unpack(producers, at_begin);
+    if (snapshot < 0 && at_begin != NULL) {
+        producers_take(producers, at_begin);
     }
+    producers_free(at_begin);
     for (size_t i = 0; i < n && error == 0; i++) {
         int64_t next = i + 1 < n ? files[i + 1].base : INT64_MAX;
         bool in_file = files[i].bytes > 0; /* else all of it is in the tail */

@@ -56,12 +56,12 @@ int producers_load(struct producers *producers, const char *dir, int64_t offset,
 /* Rebuilds a log's producer state at offset `end`: from the newest snapshot at or below it,
  * preferably one with a window, and the batches after that. `*ret_producers` is NULL if there are
  * no producers. Returns -errno unless the files hold whole, valid batches up to `bytes`. `begin` is
- * the base of the log's first segment; snapshots below it may be left from an earlier log. Without
- * a usable snapshot, the state at `begin` is `at_begin` (producers_pack()), which may be empty.
+ * the base of the log's first segment; snapshots below it may be left from an earlier log. Without a
+ * usable snapshot, the rebuild begins with `at_begin`, which may be NULL and is freed.
  *
  * Sets `*has_bad_crc` if a batch fails its CRC check, so that the state may be wrong. */
 int producers_rebuild(const char *dir, const struct segment_file *files, size_t n, int64_t begin,
-                      struct bytes at_begin, int64_t end, uint64_t seed, int64_t now_ms,
+                      struct producers *at_begin, int64_t end, uint64_t seed, int64_t now_ms,
                       struct producers **ret_producers, bool *has_bad_crc);
 
 /* Releases and frees an allocated table; accepts NULL. */

@@ -241,8 +241,8 @@ static int64_t backup_open_since(const char *dir, const struct segment_file *fil
 {
     struct producers *producers = NULL;
     bool has_bad_crc = false;
-    int error = producers_rebuild(dir, files, n, files[0].base, bytes_of(NULL, 0), offset, 0, 0,
-                                  &producers, &has_bad_crc);
+    int error = producers_rebuild(dir, files, n, files[0].base, NULL, offset, 0, 0, &producers,
+                                  &has_bad_crc);
     offset = error == 0 && !has_bad_crc ? backup_before_open_txns(producers, offset) : 0;
     producers_free(producers);
     return offset;

@@ -72,6 +72,14 @@ static void start_from_index(struct log_op_job *job, const struct log *log,
     }
 }
 
+/* The snapshot at the first segment's base does not count, because a full disk may have left it
+ * out. */
+static bool has_usable_snapshot(const struct log *log)
+{
+    int64_t snapshot = log->snapshot <= log->end ? log->snapshot : log->snapshot_before;
+    return snapshot > log_first_base(log) && snapshot <= log->end;
+}
+
 void log_op_job_prepare(struct log_op_job *job, struct log *log, struct segment *const *gone,
                         uint32_t n_gone, struct segment *segment, bool position_known)
 {
@@ -83,6 +91,9 @@ void log_op_job_prepare(struct log_op_job *job, struct log *log, struct segment 
     job->now_ms = loop_wall_ms(log->store->loop);
     job->offset = job->end = log->end;
     job->begin = log_first_base(log);
+    if (log->producers != NULL && job->begin > 0 && !has_usable_snapshot(log)) {
+        job->producers = producers_before(log->producers, job->begin);
+    }
     job->position_known = position_known;
     list_remaining_files(job, log, gone, n_gone);
     if (segment != NULL) {
@@ -312,9 +323,11 @@ static int truncate_files(struct log_op_job *job)
         last->bytes = min_u64(last->bytes, job->position);
     }
     if (error == 0 && job->rebuild_producers) {
-        error = producers_rebuild(job->dir, job->files, job->n_files, job->begin,
-                                  buf_bytes(&job->producers_files), job->end, job->seed,
-                                  job->now_ms, &job->producers, &job->has_bad_crc);
+        struct producers *at_begin = job->producers;
+        job->producers = NULL;
+        error =
+            producers_rebuild(job->dir, job->files, job->n_files, job->begin, at_begin, job->end,
+                              job->seed, job->now_ms, &job->producers, &job->has_bad_crc);
     }
     if (error == -EBADMSG) {
         job->damaged = true;
@@ -362,9 +375,5 @@ void log_op_job_run(struct job *job)
         op->error = save_restart(op);
     } else if (op->has_dir) {
         op->error = truncate_files(op);
-    } else if (op->producers_files.len > 0) { /* all local batches are in the tail */
-        op->producers = mem_alloc(sizeof *op->producers);
-        producers_init(op->producers, op->seed);
-        producers_unpack(op->producers, buf_bytes(&op->producers_files));
     }
 }

@@ -39,7 +39,7 @@ struct log_op_job {
     uint64_t position; /* in, if known */
     int64_t end;       /* where the log ends now */
     int64_t max_timestamp, max_timestamp_offset; /* in: before `scan_from`; out: of the segment */
-    struct producers *producers;
+    struct producers *producers;                 /* in: those before `begin` */
 
     /* replacement: the file of the first of `gone` is replaced, the others are removed */
     uint64_t threshold;            /* in: see reclaim_threshold() */
@@ -47,7 +47,7 @@ struct log_op_job {
 
     /* restart at `offset`; `to_dir` is for a directory that is in the way, `has_dir` is out */
     struct uuid topic_id;
-    struct buf producers_files; /* producers_pack(); for a truncation, the state at `begin` */
+    struct buf producers_files; /* producers_pack() */
 
     /* deletion */
     char *to_dir;

@@ -214,10 +214,6 @@ static void prepare_job(struct log_op *op)
         index_cache_forget(op->log->store, op->segment); /* must not be evicted during the job */
     }
     log_op_job_prepare(&op->job, op->log, op->gone, op->n_gone, op->segment, op->position_known);
-    if (op->log->producers != NULL && op->log->first < op->job.begin) {
-        /* On a full disk, the local start may have moved without a snapshot. */
-        log_pack_producers_at(op->log, op->job.begin, SEED_PRODUCERS_MAX, &op->job.producers_files);
-    }
     log_op_start_job(op);
 }
 

@@ -53,6 +53,7 @@ struct replica_seen {
     int64_t own_deleted; /* the deletion that clients had been confirmed by then */
     const struct store *known_store;
     int64_t known_start, known_end; /* as comparable_from() saw them last */
+    bool was_full;                  /* its disk was full, so its local start may lack a snapshot */
     int64_t producers_end;          /* where its producers were last looked at, */
     uint64_t producers_cuts;        /* and how often the log had been cut by then */
     int64_t coordinator_end;        /* where the coordinator in it was last looked at, */
@@ -119,7 +120,6 @@ struct watched {
         int64_t offset, leader_end; /* the highest ones, when local starts have risen */
         size_t n_leaders;
         bool is_inexact;
-        bool was_full; /* a replica's disk was full, so its local start may lack a snapshot */
     } seed;
     uint64_t purged_ns;
     bool is_compacted, was_off;

@@ -96,8 +96,8 @@ static uint64_t hash_of(const struct producers *producers, int64_t log_start)
  * replica has these later ones; for ever, if they are lost. */
 static int64_t comparable_from(struct watched *w, struct replica_seen *r, const struct log *log)
 {
-    w->seed.was_full |= store_writable(log->store) == -ENOSPC;
-    if (w->seed.was_full && log->end < r->known_end && log->first < log->start) {
+    r->was_full |= store_writable(log->store) == -ENOSPC;
+    if (r->was_full && log->end < r->known_end && log->first < log->start) {
         w->seed.is_inexact = true; /* the truncated batches have displaced others in memory */
     }
     if (w->seed.n_leaders != w->n_leaders || log->end < r->known_end) {

@@ -168,17 +168,11 @@ static void the_snapshot_at_the_start_outlives_a_crash(void **state)
     fixture_close(fx);
 }
 
-static void ignore_change(struct log_remote *remote)
-{
-    (void)remote;
-}
-
 /* A tiered log drops its local records without a snapshot if its disk is full. */
 static void truncate_above_a_start_without_snapshot(struct fixture *fx, bool has_dir)
 {
-    struct log_remote remote = { .changed = ignore_change };
+    fx->config.checkpoint_idle_ns = fx->config.checkpoint_max_ns = 3600 * NS_PER_S;
     fixture_open(fx);
-    log_set_remote(fx->log, &remote);
     add_producers(fx, 3);
     if (has_dir) {
         checkpoint(fx);
@@ -193,7 +187,10 @@ static void truncate_above_a_start_without_snapshot(struct fixture *fx, bool has
     assert_int_equal(log_truncate(fx->log, 4, fixture_done, fx), 0);
     fixture_run_done(fx);
     expect_producers(fx, 3);
-    log_set_remote(fx->log, NULL);
+
+    fixture_crash(fx); /* recovery repeats the truncation */
+    fixture_open(fx);
+    expect_producers(fx, 3);
     fixture_close(fx);
 }
 
