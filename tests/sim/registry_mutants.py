@@ -47,9 +47,9 @@ MUTANTS = {
         "scripted", "leader_dies_during_a_subject_deletion",
     ),
     "registry-accepts-a-late-write (G6)": (
-        "src/coord/registry/registry.c",
-        "in->leader_epoch >= 0 && in->leader_epoch < registry->log->epoch",
-        "in->leader_epoch < -1 && registry != NULL",
+        "src/coord/registry/rest.c",
+        "return rest->in->leader_epoch >= 0 &&",
+        "return rest->in->leader_epoch < -1 &&",
         "scripted", "late_deletion_of_a_subject",
     ),
     "registry-hides-a-soft-deleted-id (G3)": (

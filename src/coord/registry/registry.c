@@ -138,15 +138,6 @@ uint64_t registry_hash(const void *state)
     return catalog_hash(&((const struct registry *)state)->catalog);
 }
 
-/* The sender gives up a call when another node leads, and repeats it there. A write that arrives
- * after the leadership has returned could therefore undo a later write. */
-static bool is_late_write(const struct registry *registry, const struct coord_asked *call)
-{
-    const struct registry_rest_request *in = call->question;
-    return call->api == &coord_registry_rest && !text_is(in->method, "GET") &&
-           in->leader_epoch >= 0 && in->leader_epoch < registry->log->epoch;
-}
-
 void registry_answer(struct coord *coord, struct coord_asked *call)
 {
     enum kafka_error error;
@@ -155,12 +146,10 @@ void registry_answer(struct coord *coord, struct coord_asked *call)
     if (registry == NULL && coord->meta != NULL && call->node == coord->calls.node_id) {
         registry = empty_registry_of(coord);
     }
-    if (registry == NULL) {
-        rest_decline(call, error);
-    } else if (is_late_write(registry, call)) {
-        rest_decline(call, KAFKA_NOT_COORDINATOR);
-    } else {
+    if (registry != NULL) {
         registry_serve(registry, &coord->registry_authorizer, call);
+    } else {
+        rest_decline(call, error);
     }
 }
 

@@ -311,6 +311,13 @@ void lane_release(struct lane *lane)
     timer_cancel(&lane->pause);
 }
 
+/* The sender gives up a call when another node leads, and repeats it there. A write that arrives
+ * after the leadership has returned could therefore undo a later write. */
+static bool rest_is_late(const struct rest *rest)
+{
+    return rest->in->leader_epoch >= 0 && rest->in->leader_epoch < rest->registry->log->epoch;
+}
+
 void registry_serve(struct registry *registry, const struct registry_authorizer *authorizer,
                     struct coord_asked *call)
 {
@@ -330,6 +337,10 @@ void registry_serve(struct registry *registry, const struct registry_authorizer 
     view_init(&rest->view, &registry->catalog);
 
     enum lane_kind kind = rest->in != NULL ? rest_route(rest) : rest_verify_lane(rest);
+    if (kind == LANE_WRITE && rest->in != NULL && rest_is_late(rest)) {
+        rest_abort(rest);
+        return;
+    }
     struct lane *lane = rest->lane = &registry->lanes[kind];
     uint64_t memory = budget_bytes(registry->log->accounts->memory_bytes, BUDGET_REGISTRY_QUEUES);
     if (lane->n >= (kind == LANE_READ ? LANE_READS_MAX : LANE_REQUESTS_MAX) ||
