@@ -56,8 +56,8 @@ int producers_load(struct producers *producers, const char *dir, int64_t offset,
 /* Rebuilds a log's producer state at offset `end`: from the newest snapshot at or below it,
  * preferably one with a window, and the batches after that. `*ret_producers` is NULL if there are
  * no producers. Returns -errno unless the files hold whole, valid batches up to `bytes`. `begin` is
- * the base of the log's first segment; snapshots below it may be left from an earlier log. Without a
- * usable snapshot, the rebuild begins with `at_begin`, which may be NULL and is freed.
+ * the base of the log's first segment; snapshots below it may be left from an earlier log. Without
+ * a usable snapshot, the rebuild begins with `at_begin`, which may be NULL and is freed.
  *
  * Sets `*has_bad_crc` if a batch fails its CRC check, so that the state may be wrong. */
 int producers_rebuild(const char *dir, const struct segment_file *files, size_t n, int64_t begin,
