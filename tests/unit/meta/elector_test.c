@@ -294,6 +294,27 @@ static void a_stopping_leader_is_replaced_by_the_next_replica_in_sync(void **sta
     end(&t);
 }
 
+static void a_move_does_not_count_on_a_stopping_leader(void **state)
+{
+    (void)state;
+    struct elector_case t;
+    begin(&t, 4);
+    apply_topic(t.image, "t", 1, 1, ABC, 3);
+    const struct image_topic *topic = image_topic(t.image, text_of("t"));
+    elector_reassign(elect_on(&t), topic, 0, (int32_t[]){ 4, 1 }, 2, MOVE_BY_OPERATOR);
+    apply_changes(&t);
+
+    elector_take_down(elect_on(&t), 1);
+    elector_set_isr(&t.e, topic, 0,
+                    &(struct elector_isr){ (int32_t[]){ 1, 2, 4 }, 3, .recovery = -1 });
+    apply_changes(&t);
+    const struct image_partition *p = partition_of(t.image, "t", 0);
+    assert_int_equal(p->n_isr, 2); /* min.insync.replicas */
+    set_isr(&t, (int32_t[]){ 1, 2, 4 }, 3);
+    assert_int_equal(partition_of(t.image, "t", 0)->n_replicas, 2);
+    end(&t);
+}
+
 static void preferred_leaders_get_their_partitions_back(void **state)
 {
     (void)state;
@@ -395,6 +416,7 @@ int main(void)
         cmocka_unit_test(a_topic_may_allow_unclean_elections),
         cmocka_unit_test(a_broker_that_stops_hands_over_first),
         cmocka_unit_test(a_stopping_leader_is_replaced_by_the_next_replica_in_sync),
+        cmocka_unit_test(a_move_does_not_count_on_a_stopping_leader),
         cmocka_unit_test(preferred_leaders_get_their_partitions_back),
         cmocka_unit_test(elections_keep_their_promises_whatever_happens),
     };

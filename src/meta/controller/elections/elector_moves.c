@@ -67,7 +67,8 @@ static void elector_retire(struct elector *e, struct plan *plan, const struct el
 }
 
 /* A move can finish when all new replicas are in sync, one of the remaining replicas can lead, and
- * there are enough of them for min.insync.replicas. */
+ * there are enough of them for min.insync.replicas. A stopping leader does not count, because it
+ * leaves the ISR as soon as another replica can lead. */
 static bool can_finish(struct elector *e, struct plan *plan)
 {
     if (plan->move == NULL && plan->now->n_adding + plan->now->n_removing > 0) {
@@ -78,6 +79,9 @@ static bool can_finish(struct elector *e, struct plan *plan)
         return false;
     }
     struct elector_set stay = without(&plan->isr, &m->removing);
+    if (plan->leader != NO_LEADER && !elector_serves(e, plan->leader)) {
+        elector_drop(&stay, plan->leader);
+    }
     struct elector_set late = without(&m->adding, &plan->isr);
     unsigned need = plan_need(e, plan, m->replicas.n - m->removing.n, 0);
     return late.n == 0 && stay.n >= need && plan_first_serving(e, plan, &stay) != NO_LEADER;
