@@ -91,10 +91,8 @@ struct logins {
     /* Cache of verified PLAIN passwords: their MACs under `key`, indexed by first byte. Hashing a
      * password takes 10 ms. */
     uint8_t good[256][32];
-    struct list waiting;  /* PLAIN logins waiting for their password to be hashed */
-    bool compares;        /* a hashing job is running */
-    uint64_t served[256]; /* `n_compared` at the last job, by hash of the client's address */
-    uint64_t n_compared;
+    struct list waiting; /* PLAIN logins waiting for their password to be hashed */
+    bool compares;       /* a hashing job is running */
     uint64_t accepted_total, refused_total, unverified_total;
     struct diag_limit limit; /* rate limit for logging failed logins */
 };

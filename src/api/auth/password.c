@@ -15,8 +15,8 @@ struct plain {
     struct scram_credential credential;
     uint8_t seal[CRYPTO_SHA256];
     bool matches;
-    struct list link; /* in logins->waiting */
-    uint8_t address;  /* a hash of the client's address */
+    struct list link;           /* in logins->waiting */
+    struct net_address address; /* a copy, because the connection may close during the job */
 };
 
 static void plain_hash(struct job *job)
@@ -70,26 +70,37 @@ static void plain_find(const struct auth_attempt *attempt, struct scram_credenti
 
 static void plain_hashed(struct job *job);
 
-/* Hashes one password at a time, since each takes milliseconds. The address that was served least
- * recently goes first, so one address's attempts delay only each other. */
+/* Hashes one password at a time, since each takes milliseconds. */
 static void plain_start_next(struct logins *logins)
 {
-    struct plain *next = NULL;
     list_each (it, &logins->waiting) {
         struct plain *plain = container_of(it, struct plain, link);
         if (!plain->attempt->is_connected(plain->attempt)) {
             list_remove(it);
             plain->attempt->done(plain->attempt, AUTH_ABANDONED);
-        } else if (next == NULL || logins->served[plain->address] < logins->served[next->address]) {
-            next = plain;
         }
     }
-    if (next != NULL && !logins->compares) {
-        list_remove(&next->link);
+    if (!logins->compares && !list_empty(&logins->waiting)) {
+        struct plain *next = container_of(list_pop_front(&logins->waiting), struct plain, link);
         logins->compares = true;
-        logins->served[next->address] = ++logins->n_compared;
         job_start_crypto(next->attempt->api->loop, &next->job, plain_hash, plain_hashed);
     }
+}
+
+/* Moves the attempts of an address that has had its turn behind all others, so that one address's
+ * attempts delay only each other. */
+static void plain_end_turn(struct logins *logins, const struct net_address *served)
+{
+    struct list later;
+    list_init(&later);
+    list_each (it, &logins->waiting) {
+        const struct plain *plain = container_of(it, struct plain, link);
+        if (memcmp(plain->address.ip, served->ip, sizeof served->ip) == 0) {
+            list_remove(it);
+            list_push_back(&later, it);
+        }
+    }
+    list_splice_back(&logins->waiting, &later);
 }
 
 static void plain_compare(struct plain *plain)
@@ -103,13 +114,7 @@ static void plain_compare(struct plain *plain)
     if (crypto_equal(logins->good[plain->seal[0]], plain->seal, sizeof plain->seal)) {
         attempt->done(attempt, AUTH_ACCEPTED);
     } else {
-        uint8_t mac[CRYPTO_HASH_MAX];
-        char text[NET_ADDRESS_TEXT];
-        struct text address = text_of(net_format_ip(attempt->client.address, text));
-        crypto_mac(CRYPTO_HASH_256, bytes_of(logins->key, sizeof logins->key),
-                   bytes_of(address.data, address.len), mac);
-        plain->address = mac[0];
-
+        plain->address = *attempt->client.address;
         list_push_back(&logins->waiting, &plain->link);
         plain_start_next(logins);
     }
@@ -125,6 +130,7 @@ static void plain_hashed(struct job *job)
     struct scram_credential now;
     check(logins->compares);
     logins->compares = false;
+    plain_end_turn(logins, &plain->address);
     plain_start_next(logins);
     if (!attempt->is_connected(attempt)) {
         attempt->done(attempt, AUTH_ABANDONED);

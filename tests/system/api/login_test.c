@@ -4,6 +4,8 @@
 
 #include <chronik/io/file.h>
 #include <netinet/in.h>
+#include <poll.h>
+#include <signal.h>
 #include <time.h>
 
 /* Passwords that must never be seen anywhere. */
@@ -345,14 +347,22 @@ static void a_fetch_does_not_outlast_its_session(void **state)
     daemon_release(&daemon);
 }
 
-/* Returns how many logins of one address still wait when a later one of another has ended. */
-static unsigned count_overtaken_logins(struct daemon *daemon, unsigned attempt)
+static bool has_answer(const struct client *client)
+{
+    char byte;
+    return recv(client->fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK) >= 0;
+}
+
+/* Passwords are compared one after the other: those of another address come in between. The daemon
+ * is stopped while the logins are sent, so a delay of the test cannot change the result. */
+static void logins_of_one_address_wait_for_each_other(void **state)
 {
     enum { MANY = 40 };
+    struct daemon *daemon = *state;
     struct client many[MANY], other;
-    char user[MANY + 1][32], byte;
+    char user[MANY + 1][32];
     for (unsigned i = 0; i <= MANY; i++) {
-        snprintf(user[i], sizeof user[i], "fair-%u-%u", attempt, i);
+        snprintf(user[i], sizeof user[i], "fair-%u", i);
         set_user_with(daemon, user[i], SASL_SCRAM_256, USER_PASSWORD, 16384);
     }
     client_open_from(&other, daemon, INADDR_LOOPBACK + 1);
@@ -361,33 +371,59 @@ static unsigned count_overtaken_logins(struct daemon *daemon, unsigned attempt)
         client_open(&many[i], daemon);
         assert_error(agree(&many[i], 1, "PLAIN")->error, KAFKA_NONE);
     }
+    assert_int_equal(kill(daemon->pid, SIGSTOP), 0);
     for (unsigned i = 0; i < MANY; i++) {
         begin_to_say(&many[i], plain_message(&many[i], user[i], USER_PASSWORD));
     }
-    assert_error(say(&other, plain_message(&other, user[MANY], USER_PASSWORD))->error, KAFKA_NONE);
-    unsigned n_waiting = 0; /* the broker may read the connections in any order */
-    for (unsigned i = 0; i < MANY; i++) {
-        n_waiting += recv(many[i].fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK) < 0;
+    begin_to_say(&other, plain_message(&other, user[MANY], USER_PASSWORD));
+    assert_int_equal(kill(daemon->pid, SIGCONT), 0);
+    for (unsigned i = 0; i < MANY * 3 / 4; i++) {
+        client_read_frame(&many[i]);
     }
+    bool has_overtaken = has_answer(&other);
     for (unsigned i = 0; i < MANY; i++) {
         client_close(&many[i]);
     }
     client_close(&other);
+    assert_true(has_overtaken);
     client_open(&other, daemon); /* behind the attempts that are left */
     assert_error(log_in_plain(&other, user[0], "wrong"), KAFKA_SASL_AUTHENTICATION_FAILED);
     client_close(&other);
-    return n_waiting;
 }
 
-/* Passwords are compared one after the other: those of another address come in between. On a busy
- * machine all logins may have ended before the test counts them. */
-static void logins_of_one_address_wait_for_each_other(void **state)
+/* Every address has a turn of its own, also among many: no first attempt waits for a second one. */
+static void addresses_do_not_share_their_turns(void **state)
 {
+    enum { ADDRESSES = 128, WAIT_MS = 60000 };
+    enum { OVERTAKEN_MAX = 4 }; /* network threads may reorder the answers */
+    struct client *first = calloc(2 * ADDRESSES, sizeof *first), *second = first + ADDRESSES;
+    struct pollfd answers[ADDRESSES];
+    struct client barrier;
     unsigned n_waiting = 0;
-    for (unsigned attempt = 0; attempt < 3 && n_waiting < 2; attempt++) {
-        n_waiting = count_overtaken_logins(*state, attempt);
+    set_user_with(*state, "turns", SASL_SCRAM_256, USER_PASSWORD, 16384);
+    for (unsigned i = 0; i < 2 * ADDRESSES; i++) {
+        client_open_from(&first[i], *state, INADDR_LOOPBACK + 1 + i % ADDRESSES);
+        assert_error(agree(&first[i], 1, "PLAIN")->error, KAFKA_NONE);
     }
-    assert_true(n_waiting >= 2);
+    for (unsigned i = 0; i < ADDRESSES; i++) {
+        begin_to_say(&first[i], plain_message(&first[i], "turns", "wrong"));
+    }
+    client_open(&barrier, *state); /* the broker reads the first attempts meanwhile */
+    assert_error(agree(&barrier, 1, "PLAIN")->error, KAFKA_NONE);
+    client_close(&barrier);
+    for (unsigned i = 0; i < ADDRESSES; i++) {
+        begin_to_say(&second[i], plain_message(&second[i], "turns", "wrong"));
+        answers[i] = (struct pollfd){ .fd = second[i].fd, .events = POLLIN };
+    }
+    assert_true(poll(answers, ADDRESSES, WAIT_MS) > 0);
+    for (unsigned i = 0; i < ADDRESSES; i++) {
+        n_waiting += !has_answer(&first[i]);
+    }
+    for (unsigned i = 0; i < 2 * ADDRESSES; i++) {
+        client_close(&first[i]);
+    }
+    free(first);
+    assert_in_range(n_waiting, 0, OVERTAKEN_MAX);
 }
 
 static void unknown_users_are_asked_as_known_ones(void **state)
@@ -542,6 +578,7 @@ int main(void)
         cmocka_unit_test(sessions_end_unless_the_client_logs_in_again),
         cmocka_unit_test(a_fetch_does_not_outlast_its_session),
         cmocka_unit_test(logins_of_one_address_wait_for_each_other),
+        cmocka_unit_test(addresses_do_not_share_their_turns),
         cmocka_unit_test(unknown_users_are_asked_as_known_ones),
         cmocka_unit_test(keys_in_files_are_let_go),
     };
