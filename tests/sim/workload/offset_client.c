@@ -50,8 +50,12 @@ static void changed(struct offset_client *b, const void *response, int16_t error
         world_fail("committed offsets: %s is not there, it had %" PRId64, b->book->group,
                    model->offset);
     }
-    if (error == KAFKA_NONE || error == KAFKA_GROUP_ID_NOT_FOUND) {
+    if (error == KAFKA_NONE) {
         offset_model_acknowledge(model, offset, b->asked_ns);
+    } else if (error == KAFKA_GROUP_ID_NOT_FOUND) {
+        /* No acknowledged offset may return. As in Kafka, this response writes nothing, so a failed
+         * commit in a former leader's log takes effect if that node leads again. */
+        model->offset = NOTHING;
     } else {
         offset_model_doubt(model, offset);
     }
