@@ -54,6 +54,7 @@ struct replica_seen {
     const struct store *known_store;
     int64_t known_start, known_end; /* as comparable_from() saw them last */
     bool was_full;                  /* its disk was full, so its local start may lack a snapshot */
+    int64_t displacing_end;         /* since then, the result of full_windows_end() */
     int64_t producers_end;          /* where its producers were last looked at, */
     uint64_t producers_cuts;        /* and how often the log had been cut by then */
     int64_t coordinator_end;        /* where the coordinator in it was last looked at, */

@@ -69,7 +69,7 @@ static void know_state(struct map *states, const struct watched *w, const struct
 /* ---- producers --------------------------------------------------------------------------------*/
 
 /* storage/producers.c: NNN.window */
-enum { HEADER = 14, ENTRY = 17, BATCH = 24, COUNT_AT = 16, LAST_OFFSET_AT = 8 };
+enum { HEADER = 14, ENTRY = 17, BATCH = 24, COUNT_AT = 16, LAST_OFFSET_AT = 8, WINDOW = 5 };
 
 /* Of all batches that are in the log, in any order. Of what was deleted, a replica knows something
  * or not: it may have begun above. */
@@ -91,14 +91,34 @@ static uint64_t hash_of(const struct producers *producers, int64_t log_start)
     return hash;
 }
 
+/* Returns the offset after the last batch that may have displaced another from its window. */
+static int64_t full_windows_end(const struct producers *producers)
+{
+    struct buf window = { 0 };
+    int64_t end = 0;
+    producers_encode_window(producers, &window);
+    for (size_t at = HEADER; at < window.len; at += ENTRY + BATCH * window.data[at + COUNT_AT]) {
+        const uint8_t *entry = window.data + at, *batch = entry + ENTRY;
+        for (unsigned i = 0; i < entry[COUNT_AT] && entry[COUNT_AT] == WINDOW;
+             i++, batch += BATCH) {
+            end = max_i64(end, (int64_t)load_be64(batch + LAST_OFFSET_AT) + 1);
+        }
+    }
+    buf_release(&window);
+    return end;
+}
+
 /* Returns the offset from which replicas know the same batches. The producers at a local start, as
  * of a seed, lack batches that later ones had displaced from their windows. That shows until a
  * replica has these later ones; for ever, if they are lost. */
 static int64_t comparable_from(struct watched *w, struct replica_seen *r, const struct log *log)
 {
     r->was_full |= store_writable(log->store) == -ENOSPC;
-    if (r->was_full && log->end < r->known_end && log->first < log->start) {
+    if (log->end < r->displacing_end && log->first < log->start) {
         w->seed.is_inexact = true; /* the truncated batches have displaced others in memory */
+    }
+    if (r->was_full && log->end != r->known_end) {
+        r->displacing_end = log->producers != NULL ? full_windows_end(log->producers) : 0;
     }
     if (w->seed.n_leaders != w->n_leaders || log->end < r->known_end) {
         w->seed.is_inexact |= w->committed_end < w->seed.leader_end;
