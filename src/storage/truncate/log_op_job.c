@@ -160,8 +160,8 @@ int producers_save_packed(const char *dir, int64_t offset, struct bytes packed)
     return error;
 }
 
-/* On a full disk the snapshot is left out: checkpoints have the producers too, and a truncation
- * takes them from memory. */
+/* On a full disk the snapshot is left out. The next checkpoint has the producers too, and a
+ * truncation takes them from memory; rule 11 has the limits. */
 static int save_restart(struct log_op_job *job)
 {
     int error = job->has_dir ? 0 : log_dir_make(job->dir, &job->topic_id, job->to_dir);
