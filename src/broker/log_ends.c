@@ -51,6 +51,7 @@ static bool ends_read_log(const struct broker *broker, const struct image_partit
             (is_awaited || (!store_recovery(store)->damaged && log_damage(log) == NULL))) {
             end->last_epoch = log_ends_last_epoch(log, p);
             end->end_offset = log_durable_end(log);
+            end->record_epoch = log_epoch_at(log, end->end_offset - 1);
             end->start_offset = p->remote == NULL ? log_start_offset(log) : 0;
             return true;
         }
@@ -92,9 +93,9 @@ static void ends_gather(const struct broker *broker, bool starts,
         const struct image_topic *topic = image_topic_at(image, t);
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct image_partition *p = &topic->partitions[i];
-            struct meta_broker_state_request_end end = { .topic_id = topic->id,
-                                                         .partition = i,
-                                                         .last_epoch = -1 };
+            struct meta_broker_state_request_end end = {
+                .topic_id = topic->id, .partition = i, .last_epoch = -1, .record_epoch = -1
+            };
             if ((p->leader == broker->node_id && ends_read_watermark(broker, p, &end)) ||
                 (is_wanted(p, broker->node_id, starts) && ends_read_log(broker, p, &end))) {
                 to->ends = mem_grow(to->ends, &cap, (size_t)to->n_ends + 1, sizeof *to->ends);

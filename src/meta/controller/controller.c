@@ -499,11 +499,12 @@ void controller_note_ends(struct controller *c, int32_t node,
                                         .partition = from->partition,
                                         .last_epoch = from->last_epoch,
                                         .offset = from->end_offset,
+                                        .record_epoch = from->record_epoch,
                                         .start = from->start_offset,
                                         .leader_epoch = p != NULL ? p->leader_epoch : -1 };
         if (p != NULL && p->leader == node && p->leader_epoch == from->last_epoch) {
             reported[i].led_at = (int64_t)image_index(c->image);
-            reported[i].committed_epoch = from->committed_epoch;
+            reported[i].record_epoch = from->committed_epoch;
         }
     }
     qsort(reported, n, sizeof *reported, log_end_compare);

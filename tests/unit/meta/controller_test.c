@@ -474,8 +474,8 @@ static void where_logs_end_decides_after_a_cut(void **state)
 {
     (void)state;
     struct decide_case t;
-    struct meta_broker_state_request_end end_of[2] = { { { { 1 } }, 0, 3, 70, 0, 0 },
-                                                       { { { 1 } }, 0, 3, 80, 0, 0 } };
+    struct meta_broker_state_request_end end_of[2] = { { { { 1 } }, 0, 3, 70, 0, 0, -1 },
+                                                       { { { 1 } }, 0, 3, 80, 0, 0, -1 } };
     begin(&t, 2, NULL);
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
     t.c.nodes[0].gone = t.c.nodes[1].gone = true;
@@ -498,7 +498,7 @@ static void where_logs_end_decides_after_a_cut(void **state)
 
 static void report_end(struct decide_case *t, int32_t node, int64_t offset)
 {
-    struct meta_broker_state_request_end end_of = { { { 1 } }, 0, 0, offset, 0, 0 };
+    struct meta_broker_state_request_end end_of = { { { 1 } }, 0, 0, offset, 0, 0, -1 };
     const struct meta_broker_state_request request = { .epoch = image_broker(t->image, node)->epoch,
                                                        .ends = &end_of,
                                                        .n_ends = 1 };

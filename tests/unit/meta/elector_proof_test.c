@@ -450,6 +450,34 @@ static void a_log_from_before_a_deletion_loses(void **state)
     end(&t);
 }
 
+/* Broker 1 has led epoch 2 without writing a record, so only its log has that epoch. */
+static void an_empty_epoch_does_not_undo_a_deletion(void **state)
+{
+    static const struct {
+        int32_t last_epoch, record_epoch, start, leader;
+    } CASES[] = {
+        { 1, 1, 5, 2 },   { 1, -1, 10, 2 }, /* all records are deleted */
+        { 1, 1, 0, 1 },   { 0, 0, 5, 1 },   /* other records */
+        { 0, -1, 10, 1 },
+    };
+    (void)state;
+    for (size_t i = 0; i < countof(CASES); i++) {
+        struct elector_case t;
+        struct log_end logs[] = {
+            { .topic_id = { { 1 } }, .last_epoch = 2, .record_epoch = 1, .offset = 10 },
+            { .topic_id = { { 1 } },
+              .last_epoch = CASES[i].last_epoch,
+              .record_epoch = CASES[i].record_epoch,
+              .offset = 10,
+              .start = CASES[i].start }
+        };
+        const struct image_partition *p = begin_in_epoch_2(&t);
+        restart_with_logs(&t, logs);
+        assert_int_equal(p->leader, CASES[i].leader);
+        end(&t);
+    }
+}
+
 static void a_log_that_ends_in_a_void_epoch_loses(void **state)
 {
     (void)state;
@@ -509,6 +537,7 @@ int main(void)
         cmocka_unit_test(an_operator_may_decide_with_what_is_there),
         cmocka_unit_test(replicas_of_an_undecided_partition_stay_eligible),
         cmocka_unit_test(a_log_from_before_a_deletion_loses),
+        cmocka_unit_test(an_empty_epoch_does_not_undo_a_deletion),
         cmocka_unit_test(a_log_that_ends_in_a_void_epoch_loses),
         cmocka_unit_test(only_the_election_of_a_restarted_replica_trusts_a_disk),
     };

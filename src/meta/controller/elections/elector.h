@@ -57,9 +57,9 @@ struct log_end {
     struct uuid topic_id;
     int32_t partition, last_epoch;
     int64_t offset;
-    int32_t leader_epoch;    /* of the partition, when that was reported */
-    int64_t led_at;          /* Raft index at which a leader's report arrived; otherwise 0 */
-    int32_t committed_epoch; /* in a leader's report: the epoch of the last committed record */
+    int32_t leader_epoch; /* of the partition, when that was reported */
+    int64_t led_at;       /* Raft index at which a leader's report arrived; otherwise 0 */
+    int32_t record_epoch; /* of the last record below `offset`; -1: unknown */
     int64_t start;
 };
 

@@ -101,7 +101,7 @@ static bool ends_in_void_epoch(const struct plan *plan, const struct log_end *en
 /* Offsets alone prove nothing: an older disk may have records that a later leader has replaced. */
 static bool reaches_report(const struct log_end *log, const struct log_end *report)
 {
-    int32_t epoch = report->led_at > 0 ? report->committed_epoch : report->last_epoch;
+    int32_t epoch = report->led_at > 0 ? report->record_epoch : report->last_epoch;
     return log->offset >= report->offset && log->last_epoch >= epoch;
 }
 
@@ -134,11 +134,33 @@ static bool is_longer_log(const struct plan *plan, const struct log_end *a, cons
            (a->last_epoch == b->last_epoch && a->offset > b->offset);
 }
 
-/* Of two logs with the same end, the log that starts earlier may be on a rolled-back disk that
- * predates an acknowledged DeleteRecords request. */
-static bool has_deleted_more(const struct log_end *a, const struct log_end *b)
+/* Returns true if `a` has all records of `b` from its own start on. The last epochs may differ,
+ * because only a leader knows an epoch that has no records. */
+static bool has_same_records(const struct log_end *a, const struct log_end *b)
 {
-    return a->last_epoch == b->last_epoch && a->offset == b->offset && a->start > b->start;
+    int32_t epoch = a->record_epoch >= 0 ? a->record_epoch : a->last_epoch; /* `a` may be empty */
+    return a->offset == b->offset &&
+           (a->last_epoch == b->last_epoch || (epoch >= 0 && epoch == b->record_epoch));
+}
+
+/* Returns the eligible replica that starts latest among those with the records of `longest`. A log
+ * that starts earlier may be on a rolled-back disk that predates a DeleteRecords request. */
+static int32_t most_trimmed(const struct elector *e, const struct plan *plan, int32_t longest)
+{
+    if (longest == NO_LEADER || plan->now->recovery == IMAGE_UNDECIDED) {
+        return longest;
+    }
+    int32_t best = longest;
+    for (unsigned i = 0; i < plan->elr.n; i++) {
+        int32_t id = plan->elr.ids[i];
+        const struct log_end *end = find_end(e, plan, id);
+        if (end != NULL && plan_serves(e, plan, id) &&
+            end->start > find_end(e, plan, best)->start &&
+            has_same_records(end, find_end(e, plan, longest))) {
+            best = id;
+        }
+    }
+    return best;
 }
 
 /* Returns true if the broker has reported which logs its directories hold. After a recovery of the
@@ -205,8 +227,7 @@ static int32_t first_eligible(struct elector *e, struct plan *plan)
             return id;
         }
         n_reported += end != NULL;
-        if (end != NULL && (is_longer_log(plan, end, best_end) ||
-                            (!undecided && has_deleted_more(end, best_end)))) {
+        if (end != NULL && is_longer_log(plan, end, best_end)) {
             best = id;
             best_end = end;
         }
@@ -214,11 +235,11 @@ static int32_t first_eligible(struct elector *e, struct plan *plan)
     bool complete = n_reported == plan->elr.n && (!undecided || all_have_reported(e->image));
     int32_t first = plan_first_serving(e, plan, &plan->elr);
     if (complete || (first == NO_LEADER && !undecided)) {
-        return best;
+        return most_trimmed(e, plan, best);
     }
     if (plan->ends_timed_out && !undecided && best != NO_LEADER &&
         is_proven_complete(e, plan, best)) {
-        return best;
+        return most_trimmed(e, plan, best);
     }
     if (plan->ends_timed_out && plan->unclean_allowed) {
         best = best == NO_LEADER && !undecided ? first : best;
