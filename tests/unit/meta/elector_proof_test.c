@@ -454,11 +454,14 @@ static void a_log_from_before_a_deletion_loses(void **state)
 static void an_empty_epoch_does_not_undo_a_deletion(void **state)
 {
     static const struct {
-        int32_t last_epoch, record_epoch, start, leader;
+        int32_t last_epoch, record_epoch, start, leader, led_at;
     } CASES[] = {
-        { 1, 1, 5, 2 },   { 1, -1, 10, 2 }, /* all records are deleted */
-        { 1, 1, 0, 1 },   { 0, 0, 5, 1 },   /* other records */
-        { 0, -1, 10, 1 },
+        { 1, 1, 5, 2, 0 },
+        { 1, 1, 5, 1, 1 },
+        /* a leader's report has no start */ { 1, -1, 10, 2, 0 }, /* all records are deleted */
+        { 1, 1, 0, 1, 0 },
+        { 0, 0, 5, 1, 0 }, /* other records */
+        { 0, -1, 10, 1, 0 },
     };
     (void)state;
     for (size_t i = 0; i < countof(CASES); i++) {
@@ -472,6 +475,7 @@ static void an_empty_epoch_does_not_undo_a_deletion(void **state)
               .start = CASES[i].start }
         };
         const struct image_partition *p = begin_in_epoch_2(&t);
+        logs[0].led_at = CASES[i].led_at;
         restart_with_logs(&t, logs);
         assert_int_equal(p->leader, CASES[i].leader);
         end(&t);

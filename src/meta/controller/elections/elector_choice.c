@@ -147,7 +147,8 @@ static bool has_same_records(const struct log_end *a, const struct log_end *b)
  * that starts earlier may be on a rolled-back disk that predates a DeleteRecords request. */
 static int32_t most_trimmed(const struct elector *e, const struct plan *plan, int32_t longest)
 {
-    if (longest == NO_LEADER || plan->now->recovery == IMAGE_UNDECIDED) {
+    if (longest == NO_LEADER || plan->now->recovery == IMAGE_UNDECIDED ||
+        find_end(e, plan, longest)->led_at > 0) { /* a leader does not report its start */
         return longest;
     }
     int32_t best = longest;
