@@ -79,6 +79,7 @@ void rest_verify(struct rest *rest)
     if (entry != NULL) {
         struct text subject = rest_resolve(rest, verify_subject(rest, in, entry));
         const struct uuid *guid = &entry->contract.guid;
+        rest->needs_end = max_i64(rest->needs_end, entry->offset + 1);
         entry = catalog_version(rest->catalog, subject, VERSION_LATEST, true);
         while (entry != NULL && !uuid_equal(&entry->contract.guid, guid)) {
             entry = catalog_older(rest->catalog, entry);

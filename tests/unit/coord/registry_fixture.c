@@ -137,18 +137,28 @@ static void verified(struct coord_call *call, const void *answer)
 {
     struct registry_exchange *x = container_of(call, struct registry_exchange, call);
     const struct registry_verify_response *response = answer;
-    assert_int_equal(response->n_verdicts, 1);
-    x->status = response->verdicts[0];
+    x->status = response != NULL && response->n_verdicts == 1 ? response->verdicts[0] : -1;
     finish(x);
+}
+
+struct registry_exchange *registry_ask_verdict(struct registry_fixture *fx,
+                                               struct registry_verify_request_schema schema)
+{
+    struct arena *arena = &fx->base.arena;
+    const struct registry_verify_request request = { .schemas =
+                                                         arena_dup(arena, &schema, sizeof schema),
+                                                     .n_schemas = 1 };
+    struct registry_exchange *x = arena_alloc(arena, sizeof *x);
+    *x = (struct registry_exchange){ .call.done = verified, .fx = fx };
+    coord_call(&fx->calls, &x->call, 1, &coord_registry_verify,
+               arena_dup(arena, &request, sizeof request));
+    return x;
 }
 
 enum registry_verdict registry_verdict_of(struct registry_fixture *fx,
                                           struct registry_verify_request_schema schema)
 {
-    const struct registry_verify_request request = { .schemas = &schema, .n_schemas = 1 };
-    struct registry_exchange x = { .call.done = verified, .fx = fx };
-    coord_call(&fx->calls, &x.call, 1, &coord_registry_verify, &request);
-    return (enum registry_verdict)registry_await(&x)->status;
+    return (enum registry_verdict)registry_await(registry_ask_verdict(fx, schema))->status;
 }
 
 static bool matches(const char *text, const char *pattern)

@@ -23,7 +23,7 @@ struct registry_exchange {
     struct registry_rest_request request;
     bool is_done, is_awaited;
     enum kafka_error error;
-    int status; /* HTTP's; of registry_verify, the verdict */
+    int status; /* HTTP's; of registry_verify, the verdict or -1 */
     unsigned n_parts;
     const char *body;
 };
@@ -37,6 +37,8 @@ struct registry_exchange *registry_send(struct registry_fixture *fx, const char 
     __attribute__((format(printf, 2, 3)));
 struct registry_exchange *registry_await(struct registry_exchange *exchange);
 
+struct registry_exchange *registry_ask_verdict(struct registry_fixture *fx,
+                                               struct registry_verify_request_schema schema);
 enum registry_verdict registry_verdict_of(struct registry_fixture *fx,
                                           struct registry_verify_request_schema schema);
 

@@ -99,6 +99,22 @@ static void nothing_uncommitted_is_shown(void **state)
     expect(ADD("a", "long"), "{'id':2}");
 }
 
+/* Another writer gives a second id to a schema that the topic's subject already has. */
+static void an_uncommitted_id_is_not_valid_in_a_record(void **state)
+{
+    struct registry_fixture *fx = *state;
+    expect(ADD("t-value", "int"), "{'id':1}");
+    fx->base.commits_at_once = false;
+    registry_inherit(fx, KEY("b", "1") VALUE("2", "int"));
+    const struct registry_exchange *verdict = registry_ask_verdict(
+        fx, (struct registry_verify_request_schema){ .topic = text_of("t"), .id = 2 });
+    expect("GET /schemas/ids/1", "*int*");
+    expect("GET /schemas/ids/1", "*int*");
+    assert_false(verdict->is_done);
+    fixture_reload(&fx->base);
+    assert_int_equal(verdict->status, -1);
+}
+
 static void unload_during_a_job_declines_the_request(void **state)
 {
     struct registry_fixture *fx = *state;
@@ -356,6 +372,7 @@ int main(void)
         registry_test(records_have_confluents_form),
         registry_test(concurrent_writers_take_turns),
         registry_test(nothing_uncommitted_is_shown),
+        registry_test(an_uncommitted_id_is_not_valid_in_a_record),
         registry_test(unload_during_a_job_declines_the_request),
         registry_test(a_full_registry_refuses_only_its_largest_holder),
         registry_test(refused_writes_leave_reads_working),
