@@ -100,7 +100,7 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
         schema_model_turn(watch->schemas, node, p);
     }
     if (p->log->store->error != 0) { /* what it has means nothing, but what it said */
-        r->durable_end = max_i64(r->durable_end, log_durable_end(p->log));
+        watch_follow_failed_log(node, w, r, p);
         return;
     }
     watch_follow_moves(watch, w, node);

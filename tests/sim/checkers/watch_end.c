@@ -409,6 +409,12 @@ static bool may_have_strays(const struct watch *watch, const struct broker *brok
            p->disk_epoch > 0 || p->remote != NULL || broker->stores.n > 1;
 }
 
+/* Rule 14 keeps what is truncated from a returned disk, and counts it as possibly committed. */
+static bool is_uncertain_tail(const struct node *node, const struct stray_dir *dir)
+{
+    return node->had_old_disk && dir->committed >= dir->end;
+}
+
 void watch_strays(const struct watch *watch)
 {
     for (const struct node *node = watch->nodes; node < watch->nodes + watch->n_nodes; node++) {
@@ -420,7 +426,7 @@ void watch_strays(const struct watch *watch)
             if (uuid_equal(&dir->topic_id, &w->topic) && dir->partition == w->index &&
                 dir->start < min_i64(dir->committed, dir->end) &&
                 stray_dir_is_permanent(node->broker->store, dir) &&
-                !may_have_strays(watch, node->broker, w)) {
+                !may_have_strays(watch, node->broker, w) && !is_uncertain_tail(node, dir)) {
                 world_fail("stray: n%" PRId32 " keeps committed records of %s: %s", node->id,
                            w->name, dir->why);
             }

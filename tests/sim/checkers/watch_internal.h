@@ -211,6 +211,8 @@ void watch_check_retention(const struct watch *watch, struct watched *w, const s
                            const struct partition *p);
 void watch_check_deletion(const struct watch *watch, const struct watched *w,
                           const struct node *node, const struct partition *p);
+void watch_follow_failed_log(const struct node *node, const struct watched *w,
+                             struct replica_seen *r, const struct partition *p);
 void watch_follow_log(struct watch *watch, const struct node *node, struct watched *w,
                       struct replica_seen *r, const struct partition *p);
 

@@ -344,6 +344,18 @@ void watch_check_deletion(const struct watch *watch, const struct watched *w,
     }
 }
 
+/* A directory may fail in the same turn in which a truncation begins. */
+void watch_follow_failed_log(const struct node *node, const struct watched *w,
+                             struct replica_seen *r, const struct partition *p)
+{
+    r->durable_end = max_i64(r->durable_end, log_durable_end(p->log));
+    if (log_end(p->log) < r->end) {
+        check_cut(w, node, r, p);
+        r->durable_end = min_i64(r->durable_end, log_end(p->log));
+        r->end = log_end(p->log);
+    }
+}
+
 void watch_follow_log(struct watch *watch, const struct node *node, struct watched *w,
                       struct replica_seen *r, const struct partition *p)
 {

@@ -348,6 +348,7 @@ static void find_old_disk(struct event *event)
         event_in(event, 500 * NS_PER_MS);
     } else {
         note("%s has its old disk again", node->machine.name);
+        node->had_old_disk = true;
         nemesis_note_loss(kept->life, node, 1);
         overlaps_count(kept->life, node, DISK_ROLLED_BACK);
         give_back(kept);

@@ -24,6 +24,7 @@ struct node {
     bool accepts_loss;     /* --accept-loss, for one start */
     bool lost_metadata;    /* --accept-loss, until all its directories belong to the new metadata */
     bool joins_again;      /* the cluster may have forgotten that it joined: it needs the flag */
+    bool had_old_disk;     /* a disk that the cluster had replaced has returned */
     unsigned lives;        /* starts */
     int exit_code;         /* of the last one that ended by itself */
     bool stopping;         /* asked to stop */
