@@ -176,6 +176,9 @@ static void fetch_request_fill_leader(struct request *request, const struct fetc
         return;
     }
     const struct image_partition *now = &topic->partitions[entry->index];
+    if (now->leader == request->api->node_id && entry->error == KAFKA_NOT_LEADER_OR_FOLLOWER) {
+        return; /* librdkafka would come back to this node, and never ask for metadata */
+    }
     out->current_leader.leader_id = now->leader;
     out->current_leader.leader_epoch = now->leader_epoch;
     if (now->leader >= 0) {

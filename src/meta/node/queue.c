@@ -132,6 +132,7 @@ void meta_controller_init(struct meta *meta, const struct meta_config *config)
     c->buckets = &meta->queue.buckets;
     list_init(&meta->queue.list);
     meta->queue.generation = 1;
+    meta->queue.successor = -1;
     timer_init(&meta->queue.voters_timeout, meta->loop, queue_voters_timed_out);
     timer_init(&meta->queue.ends_timeout, meta->loop, queue_ends_timed_out);
     timer_init(&meta->queue.balance_soon, meta->loop, replicas_are_in_sync);
@@ -301,6 +302,7 @@ static bool resign_after(struct meta *meta, int32_t after, bool may_be_impaired)
         }
     }
     if (best != 0) {
+        meta->queue.successor = node_of_raft_id(best);
         meta_after_raft(meta, raft_node_transfer(meta->replica.node, meta_now_ms(meta), best));
     }
     return has_successor;

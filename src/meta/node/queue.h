@@ -33,6 +33,7 @@ struct request_queue {
     uint64_t confirmed_ns; /* time of the last proposal that has been applied */
     struct metric_histogram commit_time;
 
+    int32_t successor;              /* to which this node has last resigned; -1 if none */
     uint64_t controller_term;       /* the term in which this node leads; 0 if it does not lead */
     struct uuid timeline;           /* of that term (meta/history.h) */
     bool role_logged, level_logged; /* these messages are logged once in a term */

@@ -317,15 +317,29 @@ static struct meta_request *find_complete(struct meta *meta)
     return NULL;
 }
 
+/* Returns the node to ask, or -1. A controller that has resigned because its disk hangs cannot
+ * store the next term, so it never learns of its successor's election. It still has to ask to be
+ * fenced, or the successor waits for a session. A node that does not lead ignores the request. */
+static int32_t meta_request_receiver(const struct meta_request *request)
+{
+    const struct meta_broker_state_request *state = request->message;
+    const struct meta *meta = request->meta;
+    if (meta_controller(meta) < 0 && request->kind == META_BROKER_STATE && state->fenced &&
+        meta_peer(meta, meta->queue.successor) != NULL) {
+        return meta->queue.successor;
+    }
+    return meta_controller(meta);
+}
+
 void meta_requests_work(struct meta *meta)
 {
     struct meta_request *done;
     while (meta_runs(meta) && (done = find_complete(meta)) != NULL) {
         complete(meta, done);
     }
-    int32_t controller = meta_controller(meta);
     list_each (it, &meta->requests.list) {
         struct meta_request *r = container_of(it, struct meta_request, link);
+        int32_t controller = meta_request_receiver(r);
         if (meta_runs(meta) && controller >= 0 && r->response == NULL && r->asked != controller) {
             r->asked = controller;
             r->asked_ns = loop_now_ns(meta->loop);

@@ -203,6 +203,46 @@ static void full_controller_beside_changes(struct life *life)
     producer_finish(producer);
 }
 
+/* The controller cannot propose its own fencing, because an earlier proposal waits for its disk. */
+static void hung_controller_beside_a_change(struct life *life)
+{
+    struct producer *producer;
+    sick_prepare(life, &producer);
+    producer_finish(producer); /* its requests would hold up the change */
+    step_sleep(1000);
+    struct node *node = node_in_control(life);
+    uint64_t session_ms = fencing_session_ns(node->broker) / NS_PER_MS;
+    node->machine.drive.mounts[0].hangs_until_ns = world->now_ns + 10 * NS_PER_S;
+    operator_set(&life->client, (unsigned)node->id - 1, "t0", "index.interval.bytes", "100");
+    AWAIT(node_in_control(life) != NULL && node_in_control(life) != node);
+    AWAIT_WITHIN(session_ms / 2, image_broker(sick_image(life), node->id)->fenced);
+    AWAIT(world->now_ns > node->machine.drive.mounts[0].hangs_until_ns &&
+          watch_all_in_sync(life->watch));
+}
+
+/* librdkafka asks for no metadata if a refusal names a leader. */
+static void refused_fetch_does_not_name_the_same_node(struct life *life)
+{
+    step_write(life, -1);
+    struct node *node = node_in_role(life, "t0", PARTITION_LEADER);
+    struct fetch_request_partition p = fetch_request_partition_default;
+    struct fetch_request_topic t = { .name = text_of("t0"), .partitions = &p, .n_partitions = 1 };
+    struct fetch_request request = fetch_request_default;
+    const struct fetch_response *in = NULL;
+    p.fetch_offset = replica_on(node, "t0")->high_watermark;
+    request.topics = &t;
+    request.n_topics = 1;
+    sickness_begin(life, node, LASTING_CUT_OFF);
+    step_sleep(5000);
+    for (unsigned i = 0; in == NULL || in->topics[0].partitions[0].error == KAFKA_NONE; i++) {
+        EXPECT(i < 5);
+        in = step_ask(&life->client, (unsigned)node->id - 1, &wire_fetch, 12, &request);
+    }
+    EXPECT(in->topics[0].partitions[0].error == KAFKA_NOT_LEADER_OR_FOLLOWER);
+    EXPECT(in->topics[0].partitions[0].current_leader.leader_id < 0);
+    sickness_cure(life, node, LASTING_CUT_OFF);
+}
+
 /* Returns the bytes that the other nodes have sent to their followers, but not to each other. */
 static int64_t sick_bytes_sent_to(const struct life *life, const struct node *node)
 {
@@ -337,6 +377,8 @@ const struct scenario SICK_SCENARIOS[] = {
     { "full_follower_is_needed", .n_nodes = 3, .topic_configs = "min.insync.replicas=3",
       .run = full_follower_is_needed },
     SICK(full_controller_beside_changes),
+    SICK(hung_controller_beside_a_change),
+    SICK(refused_fetch_does_not_name_the_same_node),
     SICK(full_follower_fetches_little),
     { 0 },
 };
