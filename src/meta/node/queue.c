@@ -303,6 +303,7 @@ static bool resign_after(struct meta *meta, int32_t after, bool may_be_impaired)
     }
     if (best != 0) {
         meta->queue.successor = node_of_raft_id(best);
+        meta->queue.resigned_ns = loop_now_ns(meta->loop);
         meta_after_raft(meta, raft_node_transfer(meta->replica.node, meta_now_ms(meta), best));
     }
     return has_successor;

@@ -34,6 +34,7 @@ struct request_queue {
     struct metric_histogram commit_time;
 
     int32_t successor;              /* to which this node has last resigned; -1 if none */
+    uint64_t resigned_ns;           /* when that was */
     uint64_t controller_term;       /* the term in which this node leads; 0 if it does not lead */
     struct uuid timeline;           /* of that term (meta/history.h) */
     bool role_logged, level_logged; /* these messages are logged once in a term */

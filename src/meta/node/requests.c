@@ -319,13 +319,15 @@ static struct meta_request *find_complete(struct meta *meta)
 
 /* Returns the node to ask, or -1. A controller that has resigned because its disk hangs cannot
  * store the next term, so it never learns of its successor's election. It still has to ask to be
- * fenced, or the successor waits for a session. A node that does not lead ignores the request. */
+ * fenced, or the successor waits for a session. Later requests would only make the node count as
+ * alive, and keep it a voter. A node that does not lead ignores the request. */
 static int32_t meta_request_receiver(const struct meta_request *request)
 {
     const struct meta_broker_state_request *state = request->message;
     const struct meta *meta = request->meta;
     if (meta_controller(meta) < 0 && request->kind == META_BROKER_STATE && state->fenced &&
-        meta_peer(meta, meta->queue.successor) != NULL) {
+        meta_peer(meta, meta->queue.successor) != NULL &&
+        loop_now_ns(meta->loop) < meta->queue.resigned_ns + meta->liveness.session_ns) {
         return meta->queue.successor;
     }
     return meta_controller(meta);

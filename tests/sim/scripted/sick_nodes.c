@@ -6,6 +6,7 @@
 #include "../world/bucket.h"
 
 #include "broker/internal.h"
+#include "meta/node/internal.h"
 
 #include <chronik/meta/impairment.h>
 
@@ -212,10 +213,17 @@ static void hung_controller_beside_a_change(struct life *life)
     step_sleep(1000);
     struct node *node = node_in_control(life);
     uint64_t session_ms = fencing_session_ns(node->broker) / NS_PER_MS;
-    node->machine.drive.mounts[0].hangs_until_ns = world->now_ns + 10 * NS_PER_S;
+    node->machine.drive.mounts[0].hangs_until_ns = world->now_ns + 60 * NS_PER_S;
     operator_set(&life->client, (unsigned)node->id - 1, "t0", "index.interval.bytes", "100");
-    AWAIT(node_in_control(life) != NULL && node_in_control(life) != node);
-    AWAIT_WITHIN(session_ms / 2, image_broker(sick_image(life), node->id)->fenced);
+    struct meta *other = life->nodes[node->id % 3].broker->meta;
+    AWAIT(meta_controller(other) >= 0 && meta_controller(other) != node->id);
+    struct meta *successor = life->nodes[meta_controller(other) - 1].broker->meta;
+    AWAIT_WITHIN(session_ms / 2, image_broker(meta_image(successor), node->id)->fenced);
+    step_sleep(3 * session_ms);
+    const struct meta_peer *peer = meta_peer(successor, node->id);
+    uint64_t heard_ns = peer->heard_ns; /* only a silent voter is replaced */
+    step_sleep(40000);
+    EXPECT(peer->heard_ns == heard_ns);
     AWAIT(world->now_ns > node->machine.drive.mounts[0].hangs_until_ns &&
           watch_all_in_sync(life->watch));
 }
