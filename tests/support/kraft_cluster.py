@@ -96,7 +96,7 @@ class KraftCluster:
         else:
             settings["controller.quorum.voters"] = ",".join("%d@%s" % v for v in voters.items())
         node.properties.write_text("".join("%s=%s\n" % item for item in settings.items()))
-        if "broker" not in roles:
+        if len(roles) == 1:  # a broker would otherwise be called at port 9093, which tests share
             node.overrides["listeners"] = ",".join(listeners.values())
 
     def metadata_log(self, topics):
