@@ -219,10 +219,10 @@ static void a_deleted_user_is_logged_out(void **state)
 }
 
 /* Sends a message of a login, and does not wait. */
-static void begin_to_say(struct client *client, struct text message)
+static int32_t begin_to_say(struct client *client, struct text message)
 {
     const struct sasl_authenticate_request in = { bytes_of(message.data, message.len) };
-    client_send(client, &wire_sasl_authenticate, 2, &in);
+    return client_send(client, &wire_sasl_authenticate, 2, &in);
 }
 
 static void assert_sent_away(struct client *client)
@@ -375,12 +375,15 @@ static void logins_of_one_address_wait_for_each_other(void **state)
     for (unsigned i = 0; i < MANY; i++) {
         begin_to_say(&many[i], plain_message(&many[i], user[i], USER_PASSWORD));
     }
-    begin_to_say(&other, plain_message(&other, user[MANY], USER_PASSWORD));
+    int32_t asked = begin_to_say(&other, plain_message(&other, user[MANY], USER_PASSWORD));
     assert_int_equal(kill(daemon->pid, SIGCONT), 0);
     for (unsigned i = 0; i < MANY * 3 / 4; i++) {
         client_read_frame(&many[i]);
     }
     bool has_overtaken = has_answer(&other);
+    const struct sasl_authenticate_response *answer =
+        client_receive(&other, &wire_sasl_authenticate, 2, asked);
+    assert_error(answer->error, KAFKA_NONE);
     for (unsigned i = 0; i < MANY; i++) {
         client_close(&many[i]);
     }
