@@ -456,12 +456,12 @@ static void an_empty_epoch_does_not_undo_a_deletion(void **state)
     static const struct {
         int32_t last_epoch, record_epoch, start, leader, led_at;
     } CASES[] = {
-        { 1, 1, 5, 2, 0 },
-        { 1, 1, 5, 1, 1 },
-        /* a leader's report has no start */ { 1, -1, 10, 2, 0 }, /* all records are deleted */
-        { 1, 1, 0, 1, 0 },
-        { 0, 0, 5, 1, 0 }, /* other records */
-        { 0, -1, 10, 1, 0 },
+        { 1, 1, 5, 2, 0 },   /* some records are deleted */
+        { 1, 1, 5, 1, 1 },   /* a leader's report has no start */
+        { 1, -1, 10, 2, 0 }, /* all records are deleted */
+        { 1, 1, 0, 1, 0 },   /* no record is deleted */
+        { 0, 0, 5, 1, 0 },   /* other records */
+        { 0, -1, 10, 1, 0 }, /* other records, which are all deleted */
     };
     (void)state;
     for (size_t i = 0; i < countof(CASES); i++) {
