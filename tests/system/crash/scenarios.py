@@ -220,6 +220,8 @@ def survives(test, directory, load):
         broker.allow_end(74)
         wait_until(lambda: broker.serves() or not broker.alive(), 20, "the broker decides")
         if not broker.alive():
+            if "[directory-mismatch]" in broker.output():
+                broker.allow_end(1, 78)  # a damaged id reads as the id of another cluster or node
             return said_why(broker, "refused to start")
         return reads(broker, load)
     finally:
