@@ -147,8 +147,7 @@ def a_coordinator_is_sure_again_soon_after_the_others_came_back(test):
     cluster.wait_for_isr("__consumer_offsets", 3)
     all_groups.commit_all()
     kept, *others = cluster.nodes
-    for node in others:
-        cluster[node].kill()
+    cluster.kill_all(others)
     wait_until(lambda: "no contact with the controller" in cluster[kept].output(), 20,
                "node %d misses the others" % kept)
     cluster.start(others)

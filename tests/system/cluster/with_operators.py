@@ -343,8 +343,7 @@ def a_lone_node_counts_what_the_others_led_as_offline(test):
     cluster = test.cluster
     test.begin()
     led = len(test.led_by(1, 1))
-    for node in (2, 3):
-        cluster[node].kill()
+    cluster.kill_all([2, 3])
     wait_until(lambda: cluster[1].metrics()["chronikd_controller_heard"] == 0, 20, "it notices")
     metrics = cluster[1].metrics()
     found = [metrics[CONTROLLER + name] for name in (

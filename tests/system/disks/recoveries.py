@@ -136,13 +136,11 @@ def lost_voters_are_recovered_by_plans(case: Case) -> None:
     case.start("a", ALL, **WAITS)
     cluster = case.cluster
     cluster.wait_for_isr("t", 3)
-    for node in (2, 3):
-        cluster[node].kill()
+    cluster.kill_all([2, 3])
     case.plan("voters-lost")
     cluster.start([2, 3])
     expect_no_plan(case)
-    for node in (2, 3):
-        cluster[node].kill()
+    cluster.kill_all([2, 3])
     for node in (2, 3):
         case.swap("a", node)
         cluster[node].launch()
