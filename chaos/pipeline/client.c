@@ -172,15 +172,15 @@ static void station_hangs(int signum)
     _exit(write(STDOUT_FILENO, hang_line, strlen(hang_line)) > 0 ? 1 : 2);
 }
 
-/* Since librdkafka 2.10, this call can wait forever, also with Apache Kafka. The watchdog is the
- * remedy of docs/operate/clients.md. */
+/* A defect of librdkafka can make this call wait forever. The watchdog is the remedy of
+ * docs/operate/clients.md. */
 static void station_send_offsets(struct station *s, const rd_kafka_topic_partition_list_t *offsets)
 {
-    enum { DROPS_BROKERS = 0x020a0000, WATCHDOG_S = 70 };
+    enum { WATCHDOG_S = 70 };
     rd_kafka_consumer_group_metadata_t *group = rd_kafka_consumer_group_metadata(s->consumer);
     snprintf(hang_line, sizeof hang_line, "restart %d WATCHDOG\n", s->options->first_process);
     signal(SIGALRM, station_hangs);
-    alarm(rd_kafka_version() >= DROPS_BROKERS ? WATCHDOG_S : 0);
+    alarm(WATCHDOG_S);
     station_check(s, rd_kafka_send_offsets_to_transaction(s->producer, offsets, group, -1));
     alarm(0);
     rd_kafka_consumer_group_metadata_destroy(group);
