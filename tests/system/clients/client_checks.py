@@ -324,6 +324,9 @@ def until(bench, wanted, *words, seconds=20):
 
 
 def topics(bench):
+    if bench.client.name.startswith("sarama") and bench.idle:
+        bench.idle.close()  # its admin client keeps dead connections (sarama's bug 1162)
+        bench.idle = None
     topic = "admin-" + uuid.uuid4().hex[:8]
     nodes = len(bench.cluster.nodes)
     bench.ask("create-topic", topic, 4, nodes)

@@ -184,9 +184,10 @@ public class Client {
     static void member(String[] w) {
         String assignor = w[3].equals("cooperative") ? "CooperativeStickyAssignor"
                 : "RangeAssignor";
+        String sessionMs = w[4].equals("-") ? "6000" : "30000"; // must outlast the start of a JVM
         Properties made = w[3].equals("consumer")
                 ? properties("group.id", w[1], "group.protocol", "consumer")
-                : properties("group.id", w[1], "session.timeout.ms", "6000",
+                : properties("group.id", w[1], "session.timeout.ms", sessionMs,
                         "heartbeat.interval.ms", "300", "partition.assignment.strategy",
                         "org.apache.kafka.clients.consumer." + assignor);
         if (!w[4].equals("-")) {

@@ -81,8 +81,9 @@ def follow(process, topic):
 
 def member(group, topic, assignor, instance):
     strategy = "CooperativeStickyAssignor" if assignor == "cooperative" else "RangeAssignor"
+    session_ms = "6000" if instance == "-" else "30000"  # must outlast the start of a JVM
     arguments = ["--bootstrap-server", BOOTSTRAP, "--topic", topic, "--group-id", group,
-                 "--session-timeout", "6000", "--reset-policy", "earliest", "--verbose",
+                 "--session-timeout", session_ms, "--reset-policy", "earliest", "--verbose",
                  "--assignment-strategy", "org.apache.kafka.clients.consumer." + strategy]
     if instance != "-":
         arguments += ["--group-instance-id", instance]
