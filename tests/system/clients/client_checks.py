@@ -62,6 +62,7 @@ class Bench:
         self.clean(False)
         if self.idle:
             self.idle.close()
+            self.idle = None
 
     def topic(self, name, partitions=PARTITIONS):
         topic = "%s-%s" % (name, uuid.uuid4().hex[:8])
@@ -324,9 +325,8 @@ def until(bench, wanted, *words, seconds=20):
 
 
 def topics(bench):
-    if bench.client.name.startswith("sarama") and bench.idle:
-        bench.idle.close()  # its admin client keeps dead connections (sarama's bug 1162)
-        bench.idle = None
+    if bench.client.name.startswith("sarama"):
+        bench.close()  # its admin client keeps dead connections (sarama's bug 1162)
     topic = "admin-" + uuid.uuid4().hex[:8]
     nodes = len(bench.cluster.nodes)
     bench.ask("create-topic", topic, 4, nodes)
