@@ -42,7 +42,7 @@ SANITIZED=(
     "${FUZZING[@]}" '-DCMAKE_C_FLAGS=-fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls'
 )
 # Before clang 17, the leak check crashes if a thread-local block of a loaded library, such as
-# libcurl, happens to begin 16 bytes into a page (google/sanitizers, issue 1322). The check also
+# libcurl, happens to begin 16 bytes into a page (bug 1322 of google/sanitizers). The check also
 # finds those blocks without this interceptor, as allocations of the dynamic linker.
 ASAN_WORKAROUND=intercept_tls_get_addr=0
 ASAN_CHECKS=$ASAN_WORKAROUND:detect_stack_use_after_return=1:strict_string_checks=1
