@@ -1,5 +1,7 @@
 # chronikd: a Kafka-compatible broker. See docs/develop/architecture.md for the map.
-cmake_minimum_required(VERSION 3.25)
+# The project's tools are GCC 16 and CMake 4.4. The README's commands must also work with those of
+# Debian 12, so neither is required, and the source uses the part of C23 that GCC 12 has.
+cmake_minimum_required(VERSION 3.25...4.4)
 project(chronik VERSION 1.3.0 LANGUAGES C)
 
 set(CHRONIK_SANITIZE "" CACHE STRING "sanitizers for every target, e.g. address,undefined")
@@ -12,7 +14,7 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)

@@ -73,7 +73,7 @@ static void closed(void *arg, struct peer_link *link)
     node->n_open--;
 }
 
-static void unreachable(void *arg, int32_t peer, bool starts)
+static void cannot_reach(void *arg, int32_t peer, bool starts)
 {
     const struct node *node = arg;
     (void)starts;
@@ -111,7 +111,7 @@ static struct peer_identity identity(void *arg)
 static void failed(void *arg, const struct peer_contact *contact)
 {
     if (contact->is_proven && contact->is_by_peer) {
-        unreachable(arg, contact->node_id, false);
+        cannot_reach(arg, contact->node_id, false);
     }
 }
 
@@ -121,7 +121,7 @@ static const struct peers_handler HANDLER = {
     .drained = drained,
     .closed = closed,
     .failed = failed,
-    .unreachable = unreachable,
+    .cannot_reach = cannot_reach,
     .identity = identity,
     .judge = knows,
     .level = level,

@@ -1,6 +1,5 @@
 # With real daemons, of the release build; those in sanitized.cmake also of the other one. The tests
 # wait for most of their time, so that four and more run at once.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # One test of a program in the current folder that uses tests/support/runner.py.
 function(system_test name program)

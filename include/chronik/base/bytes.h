@@ -26,7 +26,7 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
 static inline struct bytes bytes_part(struct bytes b, size_t at, size_t len)
 {
     check(at <= b.len && len <= b.len - at);
-    return bytes_of(at > 0 ? b.data + at : b.data, len); /* NULL + 0 is undefined in C17 */
+    return bytes_of(at > 0 ? b.data + at : b.data, len); /* NULL + 0 is undefined in C23 */
 }
 
 /* Big-endian numbers at any address: the byte order of the Kafka protocol and of every file. */

@@ -140,7 +140,7 @@ struct peers_handler {
     enum peer_refusal (*unproven)(void *arg, const struct peer_contact *contact);
 
     /* The peer's address refuses connections, or a new process is starting there (`starts`). */
-    void (*unreachable)(void *arg, int32_t peer, bool starts);
+    void (*cannot_reach)(void *arg, int32_t peer, bool starts);
 
     /* Describes this node's place in its cluster. */
     struct peer_identity (*identity)(void *arg);

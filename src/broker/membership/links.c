@@ -458,7 +458,7 @@ static void link_closed(void *arg, struct peer_link *link)
 }
 
 /* A refusal alone proves nothing, since a firewall refuses connections too. */
-static void unreachable(void *arg, int32_t peer, bool starts)
+static void cannot_reach(void *arg, int32_t peer, bool starts)
 {
     struct broker *broker = arg;
     if (starts || peers_has_hung_up(broker->peers, peer)) {
@@ -558,7 +558,7 @@ static const struct peers_handler LINKS_HANDLER = {
     .closed = link_closed,
     .failed = link_failed,
     .unproven = discovery_unproven,
-    .unreachable = unreachable,
+    .cannot_reach = cannot_reach,
     .identity = discovery_identity,
     .judge = judge_peer,
     .level = level,

@@ -108,7 +108,7 @@ static inline void closed(void *arg, struct peer_link *link)
     side->accepted = side->accepted == link ? NULL : side->accepted;
 }
 
-static inline void unreachable(void *arg, int32_t peer, bool starts)
+static inline void cannot_reach(void *arg, int32_t peer, bool starts)
 {
     struct side *side = arg;
     (void)peer, (void)starts;
@@ -160,7 +160,7 @@ static const struct peers_handler HANDLER = { .opened = opened,
                                               .drained = drained,
                                               .closed = closed,
                                               .failed = link_failed,
-                                              .unreachable = unreachable,
+                                              .cannot_reach = cannot_reach,
                                               .identity = identity,
                                               .judge = knows,
                                               .level = level,
