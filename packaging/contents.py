@@ -2,7 +2,8 @@
 
 scripts/package writes the list FILE.contents for each FILE that it makes. Both the licence notices
 and the SBOM are generated from these lists. A line describes a Debian package of which FILE holds
-code or data, with the fields of Package, separated by tabs."""
+code or data, with the fields of Package, separated by tabs. If the compiler is not Debian's, its
+runtime has a line without a source."""
 
 import pathlib
 import re
