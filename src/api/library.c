@@ -24,22 +24,22 @@ static const struct library_row LIBRARY_ROWS[] = {
                    .rejoins = true,
                    .rereads_leaders = true,
                    .drops_positions = true } },
-    /* franz-go 1.22.3: every_client, consumer_protocol_test, silent_test. */
+    /* franz-go 1.22.6: every_client, consumer_protocol_test, silent_test. */
     { 3, INT16_MAX, .name = "kgo",
       .library = { .family = FAMILY_ORDERLY,
                    .refreshes_rarely = true,
                    .pauses_after_reply = true,
                    .rejoins = true,
                    .rereads_leaders = true } },
-    /* kafka-python 3.0.12: every_client. */
+    /* kafka-python 3.0.13: every_client. */
     { 3, INT16_MAX, .name = "kafka-python", .library = { .family = FAMILY_ORDERLY } },
-    /* sarama 1.38.1, 1.45.2 and 1.61.1: every_client. */
+    /* sarama 1.38.1, 1.45.2 and 1.63.0: every_client. */
     { 3, INT16_MAX, .name = "sarama", .library = { .family = FAMILY_FRAGILE } },
-    /* @platformatic/kafka 2.12.1: every_client. */
+    /* @platformatic/kafka 2.20.0: every_client. */
     { 3, INT16_MAX, .name = "platformatic-kafka", .library = { .family = FAMILY_FRAGILE } },
     /* chronikctl, the console and mirrors, which share a client: copy_test. */
     { 3, INT16_MAX, .prefix = "chronik", .library = { .family = FAMILY_ORDERLY, .is_own = true } },
-    /* librdkafka 2.0.2 and 2.16.1, also in Confluent's bindings and in Rust's rdkafka 0.39.0:
+    /* librdkafka 2.0.2 and 2.16.2, also in Confluent's bindings and in Rust's rdkafka 0.40.0:
      * every_client, sequence_gaps_test, silent_test. From version 5 on, a client may check the id
      * of the node behind an address. */
     { 3, 4, .part = "rdkafka", .library = { LIBRDKAFKA } },
@@ -48,7 +48,7 @@ static const struct library_row LIBRARY_ROWS[] = {
     { 3, 4, .name = "ClickHouse", .library = { LIBRDKAFKA } },
     /* An unknown name may be librdkafka's, because applications can change that name. */
     { 3, INT16_MAX, .library = { .family = FAMILY_CUMULATIVE } },
-    /* librdkafka before 1.3, and aiokafka 0.14.0: every_client. */
+    /* librdkafka before 1.3, and aiokafka 0.15.0: every_client. */
     { 0, 0, .library = { .family = FAMILY_CUMULATIVE } },
     /* kafkajs 2.2.4: every_client, provider_outage_test. librdkafka begins every connection with
      * ApiVersions, and has never used the versions 1 and 2. kafkajs asks only its first node. */

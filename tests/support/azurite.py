@@ -19,7 +19,7 @@ from certificates import Authority
 from kafka_jars import cache_dir
 from s3_server import BUCKET
 
-RELEASE = "3.35.0"
+RELEASE = "3.38.0"
 
 
 def install():

@@ -77,6 +77,8 @@ class Stage(contextlib.ExitStack):
                 raise self.proxy.failures[0]
         found = [(p.client, fault_table.symptoms(p.sent, p.reported("delivered"), self.logs(p)))
                  for p in self.producers]
+        # Kafka 4.4 cannot register a node again that was an eligible leader of a deleted topic.
+        self.start_nodes()
         self.delete_topics()
         return found
 

@@ -1,5 +1,5 @@
 module client
 
-go 1.24
+go 1.27
 
 require github.com/Shopify/sarama v1.38.1

@@ -1,5 +1,5 @@
 module client
 
-go 1.24
+go 1.27
 
 require github.com/twmb/franz-go/pkg/sr v1.9.0

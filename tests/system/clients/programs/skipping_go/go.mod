@@ -1,8 +1,8 @@
 module worker
 
-go 1.24
+go 1.27
 
 require (
-	github.com/IBM/sarama v1.61.1
-	github.com/twmb/franz-go v1.22.3
+	github.com/IBM/sarama v1.63.0
+	github.com/twmb/franz-go v1.22.6
 )

@@ -1,9 +1,9 @@
 module client
 
-go 1.24
+go 1.27
 
 require (
-	github.com/testcontainers/testcontainers-go v0.40.0
-	github.com/testcontainers/testcontainers-go/modules/kafka v0.40.0
-	github.com/twmb/franz-go v1.22.3
+	github.com/testcontainers/testcontainers-go v0.45.0
+	github.com/testcontainers/testcontainers-go/modules/kafka v0.45.0
+	github.com/twmb/franz-go v1.22.6
 )
