@@ -23,6 +23,8 @@ SCRIPTS = {
     "MetadataQuorumCommand": "metadata-quorum", "ProducerPerformance": "producer-perf-test",
     "ReassignPartitionsCommand": "reassign-partitions", "TopicCommand": "topics",
 }
+# Java 25 would print warnings about the libraries of the codecs among a tool's output.
+WITHOUT_WARNINGS = ["--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"]
 
 
 def require():
@@ -65,8 +67,8 @@ def tool(main, *arguments, stdin=None, fails=False, seconds=120):
         env = Chronikctl(command[0]).environment(None)
     else:
         classes = LoadedClasses(kafka_jars.classpath())
-        command = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", *classes.options(), "-cp",
-                   kafka_jars.classpath(), main]
+        command = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", *WITHOUT_WARNINGS,
+                   *classes.options(), "-cp", kafka_jars.classpath(), main]
     done = subprocess.run(command + [str(a) for a in arguments], input=stdin, text=True, env=env,
                           timeout=seconds, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if classes:

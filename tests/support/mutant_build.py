@@ -63,8 +63,9 @@ class Build:
         # CTest's own list omits the commands of programs that are not linked yet.
         commands = {}
         for path in self.directory.rglob("CTestTestfile.cmake"):
-            commands.update(re.findall(r"^add_test\(\[=\[(.*?)\]=\] (.*)\)$", path.read_text(),
-                                       re.M))
+            # The quotes around the name depend on the version of CMake.
+            commands.update(re.findall(r'^add_test\((?:"|\[=\[)(.*?)(?:"|\]=\]) (.*)\)$',
+                                       path.read_text(), re.M))
         # In the build directory itself, CTest would overwrite the log of a run in progress.
         with tempfile.TemporaryDirectory() as folder:
             pathlib.Path(folder, "CTestTestfile.cmake").write_text(f'subdirs("{self.directory}")')
