@@ -21,6 +21,8 @@ from outcomes import Failed
 MARKS = re.compile(rb"chronikd: bug: |Sanitizer:|: runtime error: ")
 REQUESTED = {signal.SIGTERM: 0, signal.SIGINT: 0, signal.SIGKILL: -signal.SIGKILL}
 EXCERPT = 3000
+# strace exits with code 1 if the node is killed while strace handles the preceding SIGSTOP.
+TRACER_LOST_NODE = re.compile(rb"strace: ptrace\(PTRACE_LISTEN,.*: Input/output error\n\Z")
 
 _unreported = []  # the processes that have not been judged yet, and those with a fault
 _lock = threading.RLock()
@@ -86,6 +88,8 @@ class NodeProcess(subprocess.Popen):
     def _find_fault(self, text):
         if report := find_report(text):
             what, excerpt = "reported a bug", report
+        elif -signal.SIGKILL in self.allowed and TRACER_LOST_NODE.search(text):
+            return None
         elif self.returncode not in self.allowed:
             what, excerpt = "ended unexpectedly", text[-EXCERPT:]
         else:
