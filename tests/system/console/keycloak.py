@@ -11,7 +11,7 @@ from proxies import start_server
 import kafka_jars
 from broker import free_ports
 
-VERSION = "26.8.4"
+VERSION = "26.7.3"
 HOST = "login.test"  # only the forward proxy and the browser resolve this name
 JVM = "-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 

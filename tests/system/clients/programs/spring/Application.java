@@ -9,6 +9,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.kafka.annotation.BackOff;
 import org.springframework.kafka.annotation.DltHandler;
 import org.springframework.kafka.annotation.EnableKafka;
 import org.springframework.kafka.annotation.KafkaListener;
@@ -20,7 +21,6 @@ import org.springframework.kafka.core.KafkaAdmin;
 import org.springframework.kafka.core.KafkaTemplate;
 import org.springframework.kafka.listener.DefaultAfterRollbackProcessor;
 import org.springframework.kafka.transaction.KafkaTransactionManager;
-import org.springframework.retry.annotation.Backoff;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 import org.springframework.util.backoff.FixedBackOff;
 
@@ -65,7 +65,7 @@ public class Application {
             return containers();
         }
 
-        @RetryableTopic(attempts = "2", backoff = @Backoff(200), numPartitions = "3",
+        @RetryableTopic(attempts = "2", backOff = @BackOff(200), numPartitions = "3",
                         replicationFactor = "3")
         @KafkaListener(topics = "in")
         public void listen(ConsumerRecord<String, String> record) {
