@@ -56,7 +56,7 @@ import time
 
 import kafka_jars
 import runner
-from broker import Failed
+from broker import ROOT, Failed
 
 PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs")
 # For programs in Python: the loop they share, and tests/support.
@@ -64,7 +64,7 @@ PYTHON_PATH = os.pathsep.join((os.path.join(PROGRAMS, "python"),
                                os.path.dirname(os.path.abspath(kafka_jars.__file__))))
 # The clients run on the project's Python. It is not yet 3.15, for which lz4 and pyiceberg have no
 # wheels. The tests themselves run on Debian's Python, because they import Debian's modules.
-PYTHON = "python" + pathlib.Path(PROGRAMS, "../../../../.python-version").read_text().strip()
+PYTHON = "python" + pathlib.Path(ROOT, ".python-version").read_text().strip()
 BUILD_SECONDS = 3600
 JVM = ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 
