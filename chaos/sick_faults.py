@@ -302,11 +302,21 @@ REROUTED: Mapping[str, Mapping[str, tuple[int, ...]]] = {
     "Java": {"consumer": (), "group": ()}}
 
 
-def rerouted(release: str) -> list[str]:
+def parse_release(release: str) -> tuple[str, tuple[int, ...]]:
     """`release` is the name of a relay, such as "librdkafka 2.0.2"."""
     library, _, version = release.partition(" ")
-    numbers = tuple(map(int, re.findall(r"\d+", version)))
+    return library, tuple(map(int, re.findall(r"\d+", version)))
+
+
+def rerouted(release: str) -> list[str]:
+    library, numbers = parse_release(release)
     return [kind for kind, first in REROUTED.get(library, {}).items() if numbers >= first]
+
+
+def asks_unlisted_nodes(release: str) -> bool:
+    """Returns true if the client also asks a node that Metadata omits for its coordinator."""
+    library, numbers = parse_release(release)
+    return library == "librdkafka" and numbers < (2, 10)
 
 
 @dataclass
@@ -318,6 +328,7 @@ class Kind:
     is_slow: bool = False  # the latency is judged
     has_pause_target: bool = True
     is_silence: bool = False  # only the clients of REROUTED have a target
+    sends_away: bool = False  # the node has no lease, but still answers its clients
     max_leader_changes: int | None = None
     moves_nothing: bool = False  # no leader and no ISR may change
     sets_none_aside: bool = False
@@ -333,7 +344,7 @@ FAULTS = {
     "no-inodes": Kind(NoInodes, "the disk has no free inode", topic=ROLLING),
     "no-descriptors": Kind(NoDescriptors, "the node has no free file descriptor", topic=ROLLING),
     "read-only-disk": Kind(ReadOnlyDisk, "the file system becomes read-only"),
-    "hung-disk": Kind(disks.HungDisk, "no write returns"),
+    "hung-disk": Kind(disks.HungDisk, "no write returns", sends_away=True),
     "slow-disk": Kind(SlowDisk, "the disk takes writes only once in 200 ms", is_slow=True),
     "slow-processor": Kind(SlowProcessor, "the node runs for 100 ms of every 500 ms", is_slow=True),
     "slow-link": Kind(SlowLink, "the node's packets take 100 ms in each direction", is_slow=True),
@@ -341,8 +352,10 @@ FAULTS = {
     "large-packets": Kind(LargePackets, "the links to the node's peers drop large packets"),
     "all-large-packets": Kind(AllLargePackets, "the links to its clients drop large packets, too",
                               timeouts=REQUEST_TIMEOUTS),
-    "cut-off": Kind(CutOff, "the node is cut off from its peers, but not from clients"),
-    "blocked-port": Kind(BlockedPort, "a firewall drops the packets for the node's peer port"),
+    "cut-off": Kind(CutOff, "the node is cut off from its peers, but not from clients",
+                    sends_away=True),
+    "blocked-port": Kind(BlockedPort, "a firewall drops the packets for the node's peer port",
+                         sends_away=True),
     "broken-link": Kind(BrokenLink, "the link to one peer, which is not the controller, is broken"),
     "flapping": Kind(Flapping, "the node is cut off from its peers for 10 s of every 20 s",
                      max_leader_changes=4),

@@ -9,10 +9,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 
 from relays import RELEASES
-from sick_faults import FAULTS, rerouted
+from sick_faults import FAULTS, asks_unlisted_nodes, rerouted
 from steady import KINDS
 
 MAX_PAUSE_S = 5
+MAX_LOOKUPS_S = 10  # for a group that keeps asking its former coordinator for the successor
 TARGETS = ("controller", "other")
 ADAPT_S = 20  # after this time of a slow fault, the latency has to be near its earlier value
 
@@ -68,6 +69,9 @@ def missed_targets(result: Result, max_pause_s: float, margin_s: float,
     for library, pauses in result.pauses_s.items():
         if kind.is_silence and not moves_all_clients:
             pauses = {client: pauses[client] for client in rerouted(result.releases[library])}
+        if kind.sends_away and asks_unlisted_nodes(result.releases.get(library, "")):
+            pauses = {client: pause for client, pause in pauses.items()
+                      if client != "group*" or pause > MAX_LOOKUPS_S}
         limit, why = max_pause_s, ""
         name, seconds = next((timeout for family, timeout in kind.timeouts.items()
                               if library.endswith(family)), ("", 0))
