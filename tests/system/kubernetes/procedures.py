@@ -214,7 +214,8 @@ def lost_quorum(release):
 
     release.step("that pod becomes the only voter")
     release.scale(3)
-    release.wait_for_log("chronikd-1", "This node asks to join")
+    # The empty pods may have formed a cluster meanwhile, and then abandon it with another message.
+    release.wait_for_log("chronikd-1", "node asks to join")
     expect_explanation(release, "chronikd-1", "asking to join")
     release.recover("chronikd-2", "consent")
     release.recover("chronikd-2", "elect")
