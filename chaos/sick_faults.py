@@ -314,7 +314,7 @@ def rerouted(release: str) -> list[str]:
 
 
 def asks_unlisted_nodes(release: str) -> bool:
-    """Returns true if the client also asks a node that Metadata omits for its coordinator."""
+    """Returns true if the client keeps sending FindCoordinator to a node that Metadata omits."""
     library, numbers = parse_release(release)
     return library == "librdkafka" and numbers < (2, 10)
 
