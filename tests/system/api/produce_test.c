@@ -45,6 +45,7 @@ static void renew_crc(struct bytes batch)
 
 static void poke(struct bytes batch, size_t at, uint8_t byte)
 {
+    assert_int_not_equal(batch.data[at], byte);
     ((uint8_t *)(uintptr_t)batch.data)[at] = byte;
 }
 
@@ -304,7 +305,7 @@ static void one_partitions_error_does_not_touch_the_others(void **state)
         parts[i].partition_index = i;
         parts[i].records = (struct records){ .view = plain_batch(&client) };
     }
-    poke(parts[1].records.view, 40, 0x55);
+    poke(parts[1].records.view, parts[1].records.view.len - 2, 'X');
     struct produce_request_topic t = { .name = text_of("several"),
                                        .partitions = parts,
                                        .n_partitions = 3 };
