@@ -13,7 +13,8 @@
  * the disk still has its records (rule T11).
  *
  * An audit is due when an epoch begins, once more after the delay for what a former leader wrote
- * late, after each delay while the range changes, and otherwise once a month. */
+ * late, after each delay while the range changes or a gap in the list awaits its check, and
+ * otherwise once a month. */
 #include "leader_internal.h"
 
 #include <inttypes.h>
@@ -357,7 +358,10 @@ static void audit_swept(struct sweep *sweep, int error)
     audit->strays = audit->listed_strays;
     audit->has_left_garbage |= sweep->was_refused;
     bool is_same = rp->range.version == audit->before.version;
-    bool is_clean = audit->has_swept && !audit->has_left_garbage && leader->n_uploads == 0;
+    bool has_gap = audit->seen_end < audit->before.end;
+    bool is_postponed = has_gap && audit->check_from >= 0; /* an earlier gap is being checked */
+    bool is_clean =
+        audit->has_swept && !audit->has_left_garbage && !is_postponed && leader->n_uploads == 0;
     audit->due_ns =
         remote_now(rp->storage) + audit_delay(leader) * (is_clean ? AUDIT_IDLE_DELAYS : 1);
     audit->deletable_ns = remote_now(rp->storage) + audit_delay(leader);
@@ -377,7 +381,7 @@ static void audit_swept(struct sweep *sweep, int error)
         }
         leader->needs_leaves |= is_same && audit->n_seen_leaves < n_leaves;
         leader->needs_manifest |= leader->needs_leaves || (is_same && !audit->has_seen_manifest);
-        if (audit->seen_end < audit->before.end && audit->check_from < 0) {
+        if (has_gap && !is_postponed) {
             audit->check_from = audit->seen_end;
         }
     }
