@@ -20,6 +20,8 @@ from broker import Failed, wait_until
 TOPIC, PARTITIONS = "orders", 6
 TARGET_S = 3  # for planned operations
 LIMIT_S = 15  # fails a planned operation: beyond a busy machine's delays, and below DNS's 30 s
+# Beside Helm, kubectl and the control plane, a JVM can take more than 10 s for a TLS handshake.
+PRIORITY = ["nice", "-n", "-10"]
 
 Event = collections.namedtuple("Event", "partition offset time_ms")
 Pauses = collections.namedtuple("Pauses", "scenario phase is_planned seconds")
@@ -32,7 +34,7 @@ class Client:
         name = "%s-%d" % (library, new_number())
         self.log, path = work / (name + ".log"), work / (name + ".events")
         with path.open("w") as output, self.log.open("w") as log:
-            self.process = subprocess.Popen([*command, settings, TOPIC, name], bufsize=0,
+            self.process = subprocess.Popen([*PRIORITY, *command, settings, TOPIC, name], bufsize=0,
                                             stdin=subprocess.PIPE, stdout=output, stderr=log)
         self.output, self.rest = path.open(), ""
         self.events = collections.defaultdict(dict)  # by kind and value
