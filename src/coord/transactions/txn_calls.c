@@ -6,7 +6,8 @@
  * decided again once there is one. */
 #include "internal.h"
 
-enum { HOLD_MAX_MS = 100 };
+/* Markers take several flushes of a slow disk, and a refusal costs franz-go five seconds. */
+enum { HOLD_MAX_MS = 1000 };
 
 static void call_decide(struct txn_call *call);
 
