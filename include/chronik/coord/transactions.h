@@ -80,7 +80,7 @@ struct txn_call {
     int64_t new_id;
 };
 
-/* CONCURRENT_TRANSACTIONS makes older clients sleep, so a call waits up to 100 ms for the markers
+/* CONCURRENT_TRANSACTIONS makes older clients sleep, so a call waits up to a second for the markers
  * of the previous transaction. */
 void transactions_call(struct transactions *transactions, struct txn_call *call);
 

@@ -176,8 +176,8 @@ static void txn_fence(struct ctl *ctl, const struct txn *txn)
 {
     enum { TIMEOUT_MS = 60000 };
     struct admin *admin = &ctl->admin;
-    struct polling polling =
-        polling_begin(admin, (struct polling_rule){ .pause_ms = 50, .n_pauses = 99 });
+    struct polling polling = polling_begin(
+        admin, (struct polling_rule){ .pause_ms = 50, .n_pauses = 9, .limit_ms = 15000 });
     struct init_producer_id_request request = init_producer_id_request_default;
     const struct init_producer_id_response *response;
     request.transactional_id = txn->id;
