@@ -159,9 +159,7 @@ static void sessions_end_with_their_tokens(void **state)
     assert_error(log_in(&client, "", token_for(s, &s->signer, "kafka", 2), &lifetime_ms),
                  KAFKA_NONE);
     assert_serves(&client);
-    const struct timespec left = { .tv_sec = lifetime_ms / 1000,
-                                   .tv_nsec = lifetime_ms % 1000 * 1000000 + 10000000 };
-    nanosleep(&left, NULL);
+    assert_int_equal(usleep((useconds_t)(lifetime_ms + 10) * 1000), 0);
     client_send(&client, &wire_metadata, 12, &metadata);
     assert_true(client_is_shut(&client));
     client_close(&client);
