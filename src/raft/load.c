@@ -93,7 +93,8 @@ static int raft_load_rewrite(const char *path, const void *data, size_t len, uin
     return error;
 }
 
-/* Atomically creates a file of whole blocks. */
+/* Atomically creates a file of whole blocks. An error of a full disk means that `path` is
+ * unchanged, so a sync that fails for lack of space after the renaming returns -EIO. */
 static int raft_load_create(const char *dir, const char *path, const uint8_t *content, size_t len,
                             struct file **ret_file)
 {
@@ -104,7 +105,10 @@ static int raft_load_create(const char *dir, const char *path, const uint8_t *co
     if (error == 0) {
         error = file_write_at(file, content, len, 0);
         error = error ? error : file_rename(temporary, path);
-        error = error ? error : dir_sync(dir);
+        if (error == 0) {
+            error = dir_sync(dir);
+            error = file_error_is_full(error) ? -EIO : error;
+        }
         if (error == 0) {
             *ret_file = file;
         } else {

@@ -68,7 +68,7 @@ char *raft_segment_path(const char *dir, uint64_t first_sequence);
 char *raft_snapshot_path(const char *dir, uint64_t index);
 
 /* Durably creates a segment with its first group (one copy is given), and zeros up to its capacity.
- * Returns 0 or -errno. */
+ * Returns 0 or -errno; after an error of a full disk, the segment does not exist. */
 int raft_segment_create(const char *dir, const struct raft_segment_head *head, struct bytes group,
                         char **ret_path, struct file **ret_file);
 

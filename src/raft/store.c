@@ -8,7 +8,9 @@
  *
  * What can go wrong: a failed write or sync ends the store, and its owner ends the process. A full
  * disk is met only when a file is created (a segment, a snapshot); that is retried every second,
- * and all later writes wait. */
+ * and all later writes wait. The end of each segment is a reserve, which is written only if the
+ * next segment cannot be created. So a node whose disk has filled up can still apply the entries
+ * that hand its partitions over, and clients need not wait until the node is fenced. */
 #include "load.h"
 
 #include <chronik/base/random.h>
@@ -19,7 +21,10 @@
 #include <errno.h>
 #include <stdio.h>
 
-enum { GROUP_BYTES_MAX = 1024 * 1024 };
+enum {
+    GROUP_BYTES_MAX = 1024 * 1024,
+    SEGMENT_RESERVE_BYTES = RAFT_SEGMENT_BYTES / 4, /* for eight small groups */
+};
 
 enum op_kind { OP_VOTE, OP_LOG, OP_SNAPSHOT };
 
@@ -359,6 +364,15 @@ static struct raft_group_head plan_group(struct raft_store *store)
     return head;
 }
 
+/* Returns true if the last segment can take the planned group, with `spare_bytes` to spare. */
+static bool raft_store_group_fits(struct raft_store *store, uint64_t spare_bytes)
+{
+    const struct raft_segment *segment = last_segment(store);
+    return segment != NULL && !store->load.restart &&
+           segment->end + 2 * raft_copy_len(store->group.body_len) + spare_bytes <=
+               segment->head.capacity;
+}
+
 /* Fills the buffer with one copy of the group. */
 static void encode_group(struct raft_store *store)
 {
@@ -371,6 +385,7 @@ static void encode_group(struct raft_store *store)
         }
         buf_put(&body, op->body.data, op->body.len);
     }
+    free(store->buffer); /* an encoding for a segment that could not be created */
     store->buffer = mem_alloc_aligned(RAFT_BLOCK, raft_copy_len(body.len));
     raft_group_put(&store->group, buf_bytes(&body), store->buffer);
     buf_release(&body);
@@ -406,6 +421,7 @@ static void group_written(struct disk_request *req, int64_t result)
 
 static void raft_store_write_group(struct raft_store *store)
 {
+    check(raft_store_group_fits(store, 0));
     struct raft_segment *segment = last_segment(store);
     size_t len = raft_copy_len(store->group.body_len);
     store->group.salt = segment->head.salt;
@@ -432,7 +448,11 @@ static void segment_made(struct job *job)
     struct raft_store *store = container_of(job, struct raft_store, job);
     struct raft_load *load = &store->load;
     if (file_error_is_full(store->job_error)) {
-        wait_for_space(store, &store->retry);
+        if (raft_store_group_fits(store, 0)) {
+            raft_store_write_group(store);
+        } else {
+            wait_for_space(store, &store->retry);
+        }
         return;
     }
     if (store->job_error != 0) {
@@ -466,7 +486,8 @@ static void segment_made(struct job *job)
 /* Creates a new segment with its first group. */
 static void make_segment(struct raft_store *store)
 {
-    uint64_t need = 2 * RAFT_BLOCK + 2 * raft_copy_len(store->group.body_len);
+    uint64_t need =
+        2 * RAFT_BLOCK + 2 * raft_copy_len(store->group.body_len) + SEGMENT_RESERVE_BYTES;
     store->new_segment =
         (struct raft_segment_head){ .directory = store->load.state.identity.directory,
                                     .salt = prng_u64(&store->salts),
@@ -481,13 +502,11 @@ static void make_segment(struct raft_store *store)
 
 static void raft_store_write_entries(struct raft_store *store)
 {
-    const struct raft_segment *segment = last_segment(store);
     store->group = plan_group(store);
-    if (segment == NULL || store->load.restart ||
-        2 * raft_copy_len(store->group.body_len) > segment->head.capacity - segment->end) {
-        make_segment(store);
-    } else {
+    if (raft_store_group_fits(store, SEGMENT_RESERVE_BYTES)) {
         raft_store_write_group(store);
+    } else {
+        make_segment(store);
     }
 }
 

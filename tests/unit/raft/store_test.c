@@ -167,14 +167,14 @@ static void segments_follow_one_another_and_are_removed_behind_a_snapshot(void *
     assert_true(case_open(&c, b->loop, b->raft));
     case_vote(&c);
     append_one_by_one(&c, 1, 100, 1);
-    assert_int_equal(count_files(b->raft, "log-"), 4);
+    assert_int_equal(count_files(b->raft, "log-"), 5);
     uint64_t before = raft_store_bytes(c.store);
     case_snapshot(&c, 90, 1, 81, false);
     case_wait(&c);
     assert_true(raft_store_bytes(c.store) < before);
     append_one_by_one(&c, 101, 120, 1);
     case_close(&c);
-    assert_int_equal(count_files(b->raft, "log-"), 2);
+    assert_int_equal(count_files(b->raft, "log-"), 3);
 
     assert_true(case_open(&c, b->loop, b->raft));
     const struct raft_disk_state *disk = case_disk(&c);
@@ -353,11 +353,12 @@ static void a_full_disk_is_waited_for(void **state)
     ballast.path = mem_sprintf("%s/ballast", b->dir);
     assert_true(case_open(&c, b->loop, b->raft));
     case_vote(&c);
-    append_one_by_one(&c, 1, 31, 1);
+    append_one_by_one(&c, 1, 23, 1);
 
     buf_put_zeros(&zeros, 200 * 1024);
     assert_int_equal(file_replace(ballast.path, buf_bytes(&zeros)), 0);
     buf_release(&zeros);
+    append_one_by_one(&c, 24, 31, 1); /* into the segment's reserve */
     timer_init(&ballast.timer, b->loop, drop_ballast);
     timer_set_in(&ballast.timer, 300 * NS_PER_MS);
     case_append(&c, 32, 1, 1); /* needs a segment, for which there is no space */
@@ -373,6 +374,63 @@ static void a_full_disk_is_waited_for(void **state)
     unmount_here(b->dir);
 }
 
+static void enough(struct timer *timer)
+{
+    loop_stop(timer->loop);
+}
+
+/* Returns false if the entry is still unwritten after some attempts of the store. */
+static bool append_without_waiting(struct store_case *c, uint64_t index)
+{
+    struct timer limit;
+    timer_init(&limit, c->loop, enough);
+    timer_set_in(&limit, 5 * NS_PER_S);
+    case_append(c, index, 1, 1);
+    while (c->n_written < c->tickets && timer_is_set(&limit)) {
+        loop_run(c->loop);
+    }
+    timer_cancel(&limit);
+    return c->n_written == c->tickets;
+}
+
+static void a_full_disk_takes_eight_more_writes_anywhere_in_a_segment(void **state)
+{
+    enum { N_RESERVED = 8 };
+    struct backend_case *b = backend_of(state);
+    char *filler = mem_sprintf("%s/filler", b->dir);
+    for (uint64_t n = 1; n <= 32; n++) {
+        struct store_case c;
+        struct file *file;
+        mount_here("tmpfs", b->dir, "nr_inodes=8");
+        assert_true(case_open(&c, b->loop, b->raft));
+        case_vote(&c);
+        append_one_by_one(&c, 1, n, 1);
+        assert_int_equal(dir_create(filler), 0);
+        for (int i = 0, error = 0; error == 0; i++) {
+            char *path = mem_sprintf("%s/%d", filler, i);
+            error = file_open(path, FILE_WRITE | FILE_CREATE, &file);
+            free(path);
+            if (error == 0) {
+                file_close(file);
+            } else {
+                assert_int_equal(error, -ENOSPC);
+            }
+        }
+        for (uint64_t i = 1; i <= N_RESERVED; i++) {
+            assert_true(append_without_waiting(&c, n + i));
+        }
+        assert_int_equal(dir_remove_all(filler), 0);
+        append_one_by_one(&c, n + N_RESERVED + 1, n + 40, 1);
+        case_close(&c);
+
+        assert_true(case_open(&c, b->loop, b->raft));
+        assert_entries(case_disk(&c), 1, n + 40, 1, UINT64_MAX, 0);
+        case_close(&c);
+        unmount_here(b->dir);
+    }
+    free(filler);
+}
+
 /* What every write fails with; 0: none does. */
 static atomic_int write_error;
 
@@ -384,11 +442,6 @@ ssize_t pwritev(int fd, const struct iovec *iov, int n, off_t at)
         return -1;
     }
     return syscall(SYS_pwritev, fd, iov, n, at, 0);
-}
-
-static void enough(struct timer *timer)
-{
-    loop_stop(timer->loop);
 }
 
 /* Does a store that cannot write give up? It is watched until after its second attempt. */
@@ -465,6 +518,7 @@ static const struct backend_test TESTS[] = {
     BACKEND_TEST(a_failed_write_acknowledges_nothing_more),
     BACKEND_TEST(a_new_directory_waits_for_room),
     BACKEND_TEST(a_full_disk_is_waited_for),
+    BACKEND_TEST(a_full_disk_takes_eight_more_writes_anywhere_in_a_segment),
     BACKEND_TEST(a_quota_is_waited_for_and_a_read_only_disk_is_not),
     BACKEND_TEST(closing_gives_up_what_waits_for_space),
     BACKEND_TEST(a_directory_of_another_node_is_refused),
