@@ -93,22 +93,20 @@ static int raft_load_rewrite(const char *path, const void *data, size_t len, uin
     return error;
 }
 
-/* Atomically creates a file of whole blocks. An error of a full disk means that `path` is
- * unchanged, so a sync that fails for lack of space after the renaming returns -EIO. */
+/* Atomically creates a file of whole blocks. */
 static int raft_load_create(const char *dir, const char *path, const uint8_t *content, size_t len,
-                            struct file **ret_file)
+                            struct file **ret_file, bool *ret_exists)
 {
     char *temporary = mem_sprintf("%s.tmp", path);
     unsigned flags = FILE_WRITE | FILE_CREATE | FILE_TRUNCATE | FILE_DURABLE;
     struct file *file;
     int error = file_open(temporary, flags, &file);
+    *ret_exists = false;
     if (error == 0) {
         error = file_write_at(file, content, len, 0);
         error = error ? error : file_rename(temporary, path);
-        if (error == 0) {
-            error = dir_sync(dir);
-            error = file_error_is_full(error) ? -EIO : error;
-        }
+        *ret_exists = error == 0;
+        error = error ? error : dir_sync(dir);
         if (error == 0) {
             *ret_file = file;
         } else {
@@ -121,7 +119,7 @@ static int raft_load_create(const char *dir, const char *path, const uint8_t *co
 }
 
 int raft_segment_create(const char *dir, const struct raft_segment_head *head, struct bytes group,
-                        char **ret_path, struct file **ret_file)
+                        char **ret_path, struct file **ret_file, bool *ret_exists)
 {
     char *path = raft_segment_path(dir, head->first_sequence);
     uint8_t *content = mem_alloc_aligned(RAFT_BLOCK, head->capacity);
@@ -130,7 +128,7 @@ int raft_segment_create(const char *dir, const struct raft_segment_head *head, s
     raft_segment_put(head, content + RAFT_BLOCK);
     memcpy(content + 2 * RAFT_BLOCK, group.data, group.len);
     memcpy(content + 2 * RAFT_BLOCK + group.len, group.data, group.len);
-    int error = raft_load_create(dir, path, content, head->capacity, ret_file);
+    int error = raft_load_create(dir, path, content, head->capacity, ret_file, ret_exists);
     if (error == 0) {
         *ret_path = path;
     } else {
@@ -147,7 +145,8 @@ int raft_vote_create(const char *dir, const struct raft_vote_head *head, struct 
     memset(content, 0, 2 * RAFT_BLOCK);
     raft_vote_put(head, content);
     raft_vote_put(head, content + RAFT_BLOCK);
-    int error = raft_load_create(dir, path, content, 2 * RAFT_BLOCK, ret_file);
+    bool exists;
+    int error = raft_load_create(dir, path, content, 2 * RAFT_BLOCK, ret_file, &exists);
     free(content);
     free(path);
     return error;

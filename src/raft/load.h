@@ -68,9 +68,9 @@ char *raft_segment_path(const char *dir, uint64_t first_sequence);
 char *raft_snapshot_path(const char *dir, uint64_t index);
 
 /* Durably creates a segment with its first group (one copy is given), and zeros up to its capacity.
- * Returns 0 or -errno; after an error of a full disk, the segment does not exist. */
+ * Returns 0 or -errno. The segment also exists if only the sync of the directory has failed. */
 int raft_segment_create(const char *dir, const struct raft_segment_head *head, struct bytes group,
-                        char **ret_path, struct file **ret_file);
+                        char **ret_path, struct file **ret_file, bool *ret_exists);
 
 /* Creates the vote's file. */
 int raft_vote_create(const char *dir, const struct raft_vote_head *head, struct file **ret_file);

@@ -9,8 +9,8 @@
  * What can go wrong: a failed write or sync ends the store, and its owner ends the process. A full
  * disk is met only when a file is created (a segment, a snapshot); that is retried every second,
  * and all later writes wait. The end of each segment is a reserve, which is written only if the
- * next segment cannot be created. So a node whose disk has filled up can still apply the entries
- * that hand its partitions over, and clients need not wait until the node is fenced. */
+ * next segment cannot be created. So a node whose disk has filled up can still apply a few small
+ * entries. If they hand its partitions over, clients need not wait until the node is fenced. */
 #include "load.h"
 
 #include <chronik/base/random.h>
@@ -81,6 +81,7 @@ struct raft_store {
     struct raft_segment_head new_segment;
     char *new_path;
     struct file *new_file;
+    bool new_exists;
 
     void (*closed)(void *arg);
     void *closed_arg;
@@ -440,14 +441,18 @@ static void run_make_segment(struct job *job)
     size_t len = raft_copy_len(store->group.body_len);
     store->job_error =
         raft_segment_create(store->path, &store->new_segment, bytes_of(store->buffer, len),
-                            &store->new_path, &store->new_file);
+                            &store->new_path, &store->new_file, &store->new_exists);
 }
 
 static void segment_made(struct job *job)
 {
     struct raft_store *store = container_of(job, struct raft_store, job);
     struct raft_load *load = &store->load;
+    struct raft_segment *last = last_segment(store);
     if (file_error_is_full(store->job_error)) {
+        if (store->new_exists && last != NULL) {
+            last->end = last->head.capacity; /* two segments must not have the same group */
+        }
         if (raft_store_group_fits(store, 0)) {
             raft_store_write_group(store);
         } else {
@@ -460,7 +465,6 @@ static void segment_made(struct job *job)
         raft_store_finish_write(store);
         return;
     }
-    struct raft_segment *last = last_segment(store);
     if (last != NULL && last->head.first_sequence == store->new_segment.first_sequence) {
         free(last->path); /* it was empty, and has been replaced */
         load->n_segments--;

@@ -145,7 +145,7 @@ static void what_waits_goes_out_together(void **state)
     }
     case_wait(&c);
     case_close(&c);
-    assert_int_equal(count_files(b->raft, "log-"), 1); /* 60 groups would need two segments */
+    assert_int_equal(count_files(b->raft, "log-"), 1); /* 60 groups would need three segments */
     assert_true(case_open(&c, b->loop, b->raft));
     assert_entries(case_disk(&c), 1, 60, 1, UINT64_MAX, 0);
     case_close(&c);
@@ -431,6 +431,36 @@ static void a_full_disk_takes_eight_more_writes_anywhere_in_a_segment(void **sta
     free(filler);
 }
 
+static atomic_bool next_sync_fails;
+
+/* Takes the place of libc's. */
+int fsync(int fd)
+{
+    if (atomic_exchange(&next_sync_fails, false)) {
+        errno = ENOSPC;
+        return -1;
+    }
+    return (int)syscall(SYS_fsync, fd);
+}
+
+static void the_reserve_stays_unused_once_the_next_segment_exists(void **state)
+{
+    struct backend_case *b = backend_of(state);
+    struct store_case c;
+    assert_true(case_open(&c, b->loop, b->raft));
+    case_vote(&c);
+    append_one_by_one(&c, 1, 23, 1);
+    next_sync_fails = true; /* that of the directory, after the next segment has got its name */
+    append_one_by_one(&c, 24, 26, 1);
+    assert_false(next_sync_fails);
+    assert_false(c.failed);
+    case_close(&c);
+
+    assert_true(case_open(&c, b->loop, b->raft));
+    assert_entries(case_disk(&c), 1, 26, 1, UINT64_MAX, 0);
+    case_close(&c);
+}
+
 /* What every write fails with; 0: none does. */
 static atomic_int write_error;
 
@@ -519,6 +549,7 @@ static const struct backend_test TESTS[] = {
     BACKEND_TEST(a_new_directory_waits_for_room),
     BACKEND_TEST(a_full_disk_is_waited_for),
     BACKEND_TEST(a_full_disk_takes_eight_more_writes_anywhere_in_a_segment),
+    BACKEND_TEST(the_reserve_stays_unused_once_the_next_segment_exists),
     BACKEND_TEST(a_quota_is_waited_for_and_a_read_only_disk_is_not),
     BACKEND_TEST(closing_gives_up_what_waits_for_space),
     BACKEND_TEST(a_directory_of_another_node_is_refused),
