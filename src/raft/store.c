@@ -9,13 +9,15 @@
  * What can go wrong: a failed write or sync ends the store, and its owner ends the process. A full
  * disk is met only when a file is created (a segment, a snapshot); that is retried every second,
  * and all later writes wait. The end of each segment is a reserve, which is written only if the
- * next segment cannot be created. So a node whose disk has filled up can still apply a few small
- * entries. If they hand its partitions over, clients need not wait until the node is fenced. */
+ * next segment cannot be created. So a node without space or file descriptors can still apply a
+ * few small entries. If they hand its partitions over, clients need not wait until the node is
+ * fenced. */
 #include "load.h"
 
 #include <chronik/base/random.h>
 #include <chronik/io/disk.h>
 #include <chronik/io/job.h>
+#include <chronik/io/process.h>
 #include <chronik/io/timer.h>
 
 #include <errno.h>
@@ -507,7 +509,8 @@ static void make_segment(struct raft_store *store)
 static void raft_store_write_entries(struct raft_store *store)
 {
     store->group = plan_group(store);
-    if (raft_store_group_fits(store, SEGMENT_RESERVE_BYTES)) {
+    if (raft_store_group_fits(store, SEGMENT_RESERVE_BYTES) ||
+        (raft_store_group_fits(store, 0) && process_lacks_descriptors())) {
         raft_store_write_group(store);
     } else {
         make_segment(store);

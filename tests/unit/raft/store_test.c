@@ -431,6 +431,31 @@ static void a_full_disk_takes_eight_more_writes_anywhere_in_a_segment(void **sta
     free(filler);
 }
 
+static void a_process_without_descriptors_writes_into_the_reserve(void **state)
+{
+    struct backend_case *b = backend_of(state);
+    struct store_case c;
+    struct rlimit before;
+    assert_true(case_open(&c, b->loop, b->raft));
+    case_vote(&c);
+    append_one_by_one(&c, 1, 23, 1);
+
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, before.rlim_max }), 0);
+    uint64_t next = 24;
+    while (next <= 31 && append_without_waiting(&c, next)) {
+        next++;
+    }
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    case_wait(&c);
+    case_close(&c);
+    assert_int_equal(next, 32);
+
+    assert_true(case_open(&c, b->loop, b->raft));
+    assert_entries(case_disk(&c), 1, 31, 1, UINT64_MAX, 0);
+    case_close(&c);
+}
+
 static atomic_bool next_sync_fails;
 
 /* Takes the place of libc's. */
@@ -549,6 +574,7 @@ static const struct backend_test TESTS[] = {
     BACKEND_TEST(a_new_directory_waits_for_room),
     BACKEND_TEST(a_full_disk_is_waited_for),
     BACKEND_TEST(a_full_disk_takes_eight_more_writes_anywhere_in_a_segment),
+    BACKEND_TEST(a_process_without_descriptors_writes_into_the_reserve),
     BACKEND_TEST(the_reserve_stays_unused_once_the_next_segment_exists),
     BACKEND_TEST(a_quota_is_waited_for_and_a_read_only_disk_is_not),
     BACKEND_TEST(closing_gives_up_what_waits_for_space),
