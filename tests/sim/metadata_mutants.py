@@ -219,8 +219,8 @@ MUTANTS = {
     ),
     "a-proposal-is-asked-for-once (liveness)": (
         "src/meta/node/requests.c",
-        "        if (r->response == NULL && r->asked >= 0 && r->asked_ns < before_ns) {",
-        "        if (r->response == NULL && r->asked >= 0 && r->asked_ns == before_ns) {",
+        "(r->asked_ns < before_ns || meta_controller(meta) < 0)",
+        "(r->asked_ns == before_ns || meta_controller(meta) < 0)",
         "meta-meta_cluster_test",
     ),
     "taken-over-from-who-was-not-in-sync (adoption)": (

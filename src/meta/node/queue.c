@@ -309,6 +309,11 @@ static bool resign_after(struct meta *meta, int32_t after, bool may_be_impaired)
     return has_successor;
 }
 
+bool meta_has_proposal(const struct meta *meta)
+{
+    return meta->queue.in_flight != 0;
+}
+
 bool meta_resign_to_unimpaired(struct meta *meta)
 {
     return resign_after(meta, -1, false);

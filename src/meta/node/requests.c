@@ -13,7 +13,7 @@
 
 #include <errno.h>
 
-enum { RETRY_MS = 500 };
+enum { RETRY_MS = 500, SUCCESSOR_RETRY_MS = 20 };
 
 static void requests_retry(struct timer *timer);
 static void deadline_passed(struct timer *timer);
@@ -137,6 +137,18 @@ struct command_id meta_request_id(const struct meta_request *request)
 
 /* ---- sending ----------------------------------------------------------------------------------*/
 
+/* A successor ignores requests until it is elected, which usually takes some milliseconds. So the
+ * intervals are short after a resignation, and double. */
+static void requests_set_retry(struct meta *meta)
+{
+    uint64_t in_ns = RETRY_MS * NS_PER_MS;
+    if (meta_controller(meta) < 0 && meta->queue.successor >= 0) {
+        uint64_t resigned_for_ns = loop_now_ns(meta->loop) - meta->queue.resigned_ns;
+        in_ns = min_u64(in_ns, max_u64(resigned_for_ns, SUCCESSOR_RETRY_MS * NS_PER_MS));
+    }
+    timer_set_in(&meta->requests.retry, in_ns);
+}
+
 /* Frames may be lost, so requests that stay unanswered are sent again. */
 static void requests_retry(struct timer *timer)
 {
@@ -144,11 +156,11 @@ static void requests_retry(struct timer *timer)
     uint64_t before_ns = loop_now_ns(meta->loop) - RETRY_MS * NS_PER_MS / 2;
     list_each (it, &meta->requests.list) {
         struct meta_request *r = container_of(it, struct meta_request, link);
-        if (r->response == NULL && r->asked >= 0 && r->asked_ns < before_ns) {
+        if (r->response == NULL && (r->asked_ns < before_ns || meta_controller(meta) < 0)) {
             r->asked = -1;
         }
         if (r->response == NULL && !timer_is_set(&meta->requests.retry)) {
-            timer_set_in(&meta->requests.retry, RETRY_MS * NS_PER_MS);
+            requests_set_retry(meta);
         }
     }
     loop_defer(meta->loop, LOOP_ADVANCE, &meta->work);
@@ -349,8 +361,8 @@ void meta_requests_work(struct meta *meta)
                 meta_controller_enqueue_local(meta, r);
             } else if (!meta_send_request(meta, controller, r)) {
                 meta_request_refuse(r);
-            } else if (!timer_is_set(&meta->requests.retry)) {
-                timer_set_in(&meta->requests.retry, RETRY_MS * NS_PER_MS);
+            } else if (!timer_is_set(&meta->requests.retry) || meta_controller(meta) < 0) {
+                requests_set_retry(meta);
             }
         }
     }

@@ -228,6 +228,28 @@ static void hung_controller_beside_a_change(struct life *life)
           watch_all_in_sync(life->watch));
 }
 
+/* Clients back off while the node has no lease and no successor, so this time must be short. */
+static void hung_controller_is_fenced_promptly_beside_a_late_change(struct life *life)
+{
+    struct producer *producer;
+    sick_prepare(life, &producer);
+    producer_finish(producer);
+    producer = step_produce(life, 1); /* with acks=all, its requests would hold up the change */
+    step_sleep(1000);
+    struct node *node = node_in_control(life);
+    struct meta *other = life->nodes[node->id % 3].broker->meta;
+    uint64_t session_ms = fencing_session_ns(node->broker) / NS_PER_MS;
+    node->machine.drive.mounts[0].hangs_until_ns = world->now_ns + 10 * NS_PER_S;
+    step_sleep(session_ms * 3 / 4);
+    operator_set(&life->client, (unsigned)node->id % 3, "t0", "index.interval.bytes", "100");
+    AWAIT(node->broker->fencing.disk_hangs);
+    EXPECT(node->broker->meta->queue.in_flight != 0 || !node->broker->meta->role.leads);
+    AWAIT_WITHIN(200, image_broker(meta_image(other), node->id)->fenced);
+    AWAIT(world->now_ns > node->machine.drive.mounts[0].hangs_until_ns &&
+          watch_all_in_sync(life->watch));
+    producer_finish(producer);
+}
+
 /* librdkafka asks for no metadata if a refusal names a leader. */
 static void refused_fetch_does_not_name_the_same_node(struct life *life)
 {
@@ -386,6 +408,7 @@ const struct scenario SICK_SCENARIOS[] = {
       .run = full_follower_is_needed },
     SICK(full_controller_beside_changes),
     SICK(hung_controller_beside_a_change),
+    SICK(hung_controller_is_fenced_promptly_beside_a_late_change),
     SICK(refused_fetch_does_not_name_the_same_node),
     SICK(full_follower_fetches_little),
     { 0 },
