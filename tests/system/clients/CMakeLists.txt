@@ -64,6 +64,7 @@ set_tests_properties(clients/every_client PROPERTIES TIMEOUT 7200) # builds them
 client_test(producer_faults ${CMAKE_CURRENT_SOURCE_DIR}/every_client --faults Java franz-go
             "sarama 1.45" @platformatic/kafka confluent-kafka-python)
 set_tests_properties(clients/producer_faults PROPERTIES TIMEOUT 3600)
+system_test(clients/fault_table faults/table_test)
 client_test(consumer_protocol ${CMAKE_CURRENT_SOURCE_DIR}/consumer_protocol_test)
 set_tests_properties(clients/consumer_protocol PROPERTIES TIMEOUT 3600)
 client_test(verdicts ${CMAKE_CURRENT_SOURCE_DIR}/verdicts_test)

@@ -58,7 +58,7 @@ class Stage(contextlib.ExitStack):
         self.proxy.open()
 
     def play(self, situation):
-        """Returns each producer's client and its symptoms."""
+        """Returns what judge() returns for each producer."""
         self.topics = ["%s.%s.%d" % (situation.__name__, re.sub(r"\W", "", client.name), number)
                        for number, client in enumerate(self.clients, len(self.proxy.flows))]
         self.producers, self.stalled = [], set()
@@ -75,12 +75,18 @@ class Stage(contextlib.ExitStack):
                     " ".join(line) for line in producer.lines if line != ["ready"]))
             if self.proxy.failures:
                 raise self.proxy.failures[0]
-        found = [(p.client, fault_table.symptoms(p.sent, p.reported("delivered"), self.logs(p)))
-                 for p in self.producers]
+        found = [self.judge(producer) for producer in self.producers]
         # Kafka 4.4 cannot register a node again that was an eligible leader of a deleted topic.
         self.start_nodes()
         self.delete_topics()
         return found
+
+    def judge(self, producer):
+        """Returns the client, its symptoms, and the symptoms that its own requests explain."""
+        delivered, logs = producer.reported("delivered"), self.logs(producer)
+        batches = [producer.flow.batches(index) for index in range(PARTITIONS)]
+        return (producer.client, fault_table.symptoms(producer.sent, delivered, logs),
+                fault_table.own_symptoms(delivered, logs, batches))
 
     # ---- the cluster ----
 
@@ -420,10 +426,11 @@ def run(clients, checks, work, is_kafka):
     with Stage(work, clients, is_kafka) as stage:
         for name, situation in checks:
             begin = time.monotonic()
-            for client, symptoms in stage.play(situation):
-                fault_table.add(results, client, name, symptoms)
+            for client, symptoms, own in stage.play(situation):
+                fault_table.add(results, client, name, symptoms, own)
                 if symptoms:
                     print("%-24s %-30s %s" % (client.name, name, ", ".join(
-                        "%d %s" % (n, symptom) for symptom, n in symptoms.items())))
+                        "%d %s%s" % (n, symptom, " by the client" * (symptom in own))
+                        for symptom, n in symptoms.items())))
             print("%s: %.1f s" % (name, time.monotonic() - begin))
     return results

@@ -18,6 +18,12 @@ PRODUCE, METADATA, API_VERSIONS = 0, 3, 18
 FLEXIBLE, TOPIC_IDS = 9, 13  # versions of Produce
 
 
+class Batch(collections.namedtuple("Batch", "producer epoch sequence values")):
+    def __repr__(self):
+        return "producer %d/%d sequence %d records %s" % (
+            *self[:3], b",".join(value or b"null" for value in self.values).decode())
+
+
 class Exchange:
     """A request and its response. Only Produce has `batches` and `errors`, by partition."""
 
@@ -40,9 +46,8 @@ class Exchange:
             data.take("hi")
             for partition in self.partitions(data):
                 batch = self.sized(data, "i")
-                self.batches[partition] = "producer %d/%d sequence %d records %s" % (
-                    *struct.unpack_from(">qhi", batch, 43),
-                    b",".join(value or b"null" for value in wire.batch_values(batch[61:])).decode())
+                self.batches[partition] = Batch(*struct.unpack_from(">qhi", batch, 43),
+                                                tuple(wire.batch_values(batch[61:])))
 
     def skip_tags(self, data):
         if self.version >= FLEXIBLE:
@@ -103,6 +108,10 @@ class Flow:
 
     def sent_to(self, node):
         return [exchange for exchange in self.produces if exchange.link.node == node]
+
+    def batches(self, partition):
+        return [exchange.batches[partition] for exchange in self.produces
+                if partition in exchange.batches]
 
     def hold(self):
         with self.lock:

@@ -1,7 +1,8 @@
 """Judges the outcomes of fault_checks.py, and compares them with those of Apache Kafka.
 
 Results map "CLIENT VERSION" and a situation to a cell. A cell counts the producers that were run,
-and those that had each symptom. Kafka's results are saved, so the comparison needs no Kafka."""
+those that had each symptom, and as "own SYMPTOM" those whose own requests explain the symptom.
+Kafka's results are saved, so the comparison needs no Kafka."""
 
 import itertools
 import json
@@ -16,6 +17,7 @@ SYMPTOMS = ("lost", "duplicated", "reordered", "failed")  # the most serious one
 # Kafka harms correct clients in these situations, so its outcome is no excuse for chronikd.
 STRICT_SITUATIONS = ("outage", "refused first batch")
 FAULTY_CLIENTS = ("sarama 1.45 ", "sarama 1.38 ", "kafkajs ", "@platformatic/kafka ")
+REMEMBERED_BATCHES = 5  # by a broker, for each producer and partition
 
 
 def symptoms(sent, delivered, logs):
@@ -29,6 +31,35 @@ def symptoms(sent, delivered, logs):
     return {symptom: n for symptom, n in counts.items() if n}
 
 
+def numbers_in(batch):
+    return [int(value) for value in batch.values if value]
+
+
+def taken_for_retries(batches, log):
+    """Yields the records of each batch that has the sequence number of another, remembered one."""
+    stored = {}
+    for batch in batches:
+        if batch[:3] in list(stored)[-REMEMBERED_BATCHES:] and stored[batch[:3]] != batch:
+            yield from numbers_in(batch)
+        elif set(numbers_in(batch)) <= set(log):
+            stored.setdefault(batch[:3], batch)
+
+
+def own_symptoms(delivered, logs, batches):
+    """Returns the symptoms that a client would have had with any broker: it has reused a sequence
+    number, or has sent the records out of order. `batches` has what it sent to each partition."""
+    reused, inversions = set(), []
+    for log, attempts in zip(logs, batches):
+        reused.update(taken_for_retries(attempts, log))
+        sent = [number for batch in attempts for number in numbers_in(batch)]
+        firsts = [number for number in dict.fromkeys(log) if number in delivered]
+        inversions += [a in sent and b in sent and sent.index(a) < sent.index(b)
+                       for a, b in itertools.pairwise(firsts) if a > b]
+    lost = delivered.difference(*logs)
+    explained = {"lost": lost and lost <= reused, "reordered": inversions and all(inversions)}
+    return [symptom for symptom, is_explained in explained.items() if is_explained]
+
+
 def key_of(client):
     return client.name + " " + client.version
 
@@ -37,9 +68,9 @@ def cell_of(results, client, situation):
     return results.get(key_of(client), {}).get(situation)
 
 
-def add(results, client, situation, found):
+def add(results, client, situation, found, own):
     cell = results.setdefault(key_of(client), {}).setdefault(situation, {})
-    for name in ("producers", *found):
+    for name in ("producers", *found, *("own " + symptom for symptom in own)):
         cell[name] = cell.get(name, 0) + 1
 
 
@@ -78,12 +109,23 @@ def is_worse(ours, kafkas):
     return sum(ours.get(name, 0) for name in worse) >= needed
 
 
+def without_races(key, cell):
+    """The faulty clients cause some symptoms themselves, depending on their timing. Those count
+    only if each of several producers has them, because the broker's answers may provoke them.
+    A single producer cannot show that."""
+    if not key.startswith(FAULTY_CLIENTS):
+        return cell
+    return {name: n if n == cell["producers"] > 1 else n - cell.get("own " + name, 0)
+            for name, n in cell.items()}
+
+
 def worse_than_kafka(results):
     """Describes each cell that is worse than Kafka's, or for which Kafka's result is missing."""
     kafka = load(KAFKA_RESULTS)
     return ["%s, %s: %s (Kafka: %s)" % (key, name, text_of(cell), text_of(theirs))
             for key, cells in results.items() for name, cell in cells.items()
-            if not (theirs := kafka.get(key, {}).get(name)) or is_worse(cell, theirs)]
+            if not (theirs := kafka.get(key, {}).get(name))
+            or is_worse(without_races(key, cell), theirs)]
 
 
 def broken_promises(results):
